@@ -133,7 +133,7 @@ bool plan_admits(const struct plan_view *view, const struct plan_replica *outsid
 /* Such a replica has to wait, because a sole voter would commit nothing without it. */
 bool plan_postpones(const struct plan_view *view, const struct plan_replica *outsider);
 
-/* The host is to make a second replica, because its only one is on a full drive. */
+/* Another host is to make a second replica, because its only one is to leave its drive. */
 bool plan_moves_within_host(const struct plan_view *view, uint64_t host);
 struct plan_invitations {
     uint32_t count;

@@ -449,10 +449,9 @@ bool plan_moves_within_host(const struct plan_view *view, uint64_t host)
             continue;
         running++;
         must_move =
-            replica->full && (plan_is_capped(view) ? raft_membership_is_voter(m, replica->id)
-                                                   : raft_membership_has(m, replica->id));
+            replica->full && (!plan_is_capped(view) || raft_membership_is_voter(m, replica->id));
     }
-    return running == 1 && must_move && plan_spans_hosts(view);
+    return running == 1 && must_move;
 }
 
 /* A sole voter has let go of a learner on its own host, and that has no successor. */
@@ -473,7 +472,7 @@ bool plan_admits(const struct plan_view *view, const struct plan_replica *outsid
     if (counts_by_drive(view, outsider))
         return outsider->joins || misses_own_learner(view);
     const struct plan_replica *neighbor = find_neighbor(view, &view->membership, outsider);
-    bool relieves = neighbor != NULL && neighbor->full && !outsider->full && view->hosts >= 3;
+    bool relieves = neighbor != NULL && neighbor->full && !outsider->full;
     return (neighbor == NULL || relieves) && fits_under_cap(view, outsider);
 }
 

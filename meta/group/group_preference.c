@@ -35,6 +35,14 @@ static bool has_successor(const struct reconciler *r, bool spans_hosts)
     return false;
 }
 
+/* A shorter stall is not worth a copy, as with a host that is offline. A leader that is still in
+ * office after so long has no successor, and could commit no change of members. */
+static bool is_overdue(struct io *io, const struct reconciler *r, const struct group_drive *drive)
+{
+    return drive->server != NULL && drive->server->role != RAFT_LEADER &&
+           server_log_delay_ns(drive->server, io_now_ns(io)) >= group_replace_after_ns(r);
+}
+
 void group_mark_displaced(struct io *io, struct reconciler *r)
 {
     bool has_preferred = false;
@@ -45,7 +53,7 @@ void group_mark_displaced(struct io *io, struct reconciler *r)
     bool moves = has_preferred && (spans_hosts || group_leads(r->group));
     for (uint32_t i = 0; i < r->drive_count; i++) {
         struct group_drive *drive = r->drives[i];
-        drive->displaced = drive->rank == DRIVE_RANK_RETIRING ||
+        drive->displaced = drive->rank == DRIVE_RANK_RETIRING || is_overdue(io, r, drive) ||
                            (drive->rank == DRIVE_RANK_ORDINARY && moves &&
                             (group_prefers_other(io, r, drive) || has_successor(r, spans_hosts)));
     }

@@ -2,9 +2,10 @@
  *
  * Preferred drives are those that the operator has set aside for the metadata. A replica elsewhere
  * is displaced while a preferred drive can take its place, and one on a retiring drive always is.
- * The planner moves a displaced replica as it moves one off a full drive: by a copy and a change of
- * membership, so no step depends on a single drive (I371). Ordinary drives still take the replicas
- * that preferred ones cannot. */
+ * So is one that has been unable to append for as long as a voter may be offline. The planner moves
+ * a displaced replica as it moves one off a full drive: by a copy and a change of membership, so no
+ * step depends on a single drive (I371). Ordinary drives still take the replicas that preferred
+ * ones cannot. */
 #pragma once
 #include "group_reconcile.h"
 

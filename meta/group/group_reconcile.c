@@ -403,19 +403,6 @@ static bool postpones_copy(struct io *io, const struct meta_group *group)
            (group_split_awaits_parent(io, group) || !group_ranges_may_copy(group->range->ranges));
 }
 
-/* A leader of two hosts admits no second learner, so this one is deleted and then copied anew. */
-static void retire_learner(struct io *io, struct reconciler *r)
-{
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        const struct meta_server *server = r->drives[i]->server;
-        if (r->drives[i]->rank == DRIVE_RANK_RETIRING && server != NULL && !server->failed &&
-            meta_group_eligible_hosts(r->group) < 3 && group_offers_room(io, r) &&
-            !raft_membership_is_voter(raft_membership_get(server->raft, NULL),
-                                      server->options.replica_id))
-            group_delete_replica(io, r, r->drives[i]);
-    }
-}
-
 /* Another host leads and plans; this one makes and gives up replicas as it is told. */
 static bool follow_leader(struct io *io, struct reconciler *r)
 {
@@ -442,10 +429,8 @@ static bool follow_leader(struct io *io, struct reconciler *r)
     bool may_tidy = host->word.settled || (host->flags & HEARTBEAT_COMPLETE) != 0;
     r->settled = host->word.settled && (running > 0 || is_spared);
     signal_wake_all(io, &r->group->changed);
-    if (may_tidy && (running > 0 || is_spared)) {
+    if (may_tidy && (running > 0 || is_spared))
         tidy_up(io, r);
-        retire_learner(io, r);
-    }
     if (running == 1)
         group_ask_for_remake(io, r->group);
     return running == 0 && makes;

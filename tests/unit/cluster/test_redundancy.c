@@ -1,6 +1,7 @@
 /* A group commits while a majority of its voters works, whatever is wrong with another replica and
  * wherever that is (I700, I701). */
 #include "base/array.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "group_reconcile.h"
@@ -15,7 +16,7 @@
 
 #include <cmocka.h>
 
-enum { RESUMES_S = 15, BODY_BYTES = 12000, POWER_CUTS = 40 };
+enum { RESUMES_S = 15, BODY_BYTES = 12000, POWER_CUTS = 16 };
 
 /* --- observations --- */
 
@@ -157,6 +158,15 @@ static struct {
     unsigned voters, learners; /* that were struck */
 } trial;
 
+static bool is_replaced(struct world *world, uint64_t id, struct raft_membership before)
+{
+    struct raft_membership after = members_of(world);
+    bool has_left = raft_membership_is_voter(&before, id) ? !raft_membership_is_voter(&after, id)
+                                                          : !raft_membership_has(&after, id);
+    return has_left && after.voter_count == before.voter_count &&
+           (world->count == 4 || after.learner_count == before.learner_count);
+}
+
 static void strike(struct io *io, struct world *world)
 {
     begin(io, world, trial.layout->drives);
@@ -166,6 +176,9 @@ static void strike(struct io *io, struct world *world)
         return;
     struct raft_membership before = members_of(world);
     bool votes = raft_membership_is_voter(&before, id);
+    /* Its host has a drive to spare, or the vote can go to the fourth host. */
+    bool has_spare_drive = trial.layout->drives > 1 && (world->count >= 3 || trial.host == 2);
+    bool may_move = has_spare_drive || (world->count == 4 && votes);
     trial.voters += votes;
     trial.learners += !votes;
     set_fault(victim, trial.drive, trial.cause->fault);
@@ -179,6 +192,7 @@ static void strike(struct io *io, struct world *world)
         CHECK(world, err == OK);
         CHECK(world, io_sleep_ms(io, 20 * 1000) == OK);
         CHECK(world, write_within(io, leader_of(world), 1) == OK); /* it is not taken back */
+        CHECK(world, !may_move || is_replaced(world, id, before));
     }
     sim_clear_faults(world->machine);
     if (!trial.cause->keeps_replica)
@@ -187,8 +201,7 @@ static void strike(struct io *io, struct world *world)
     settle(io, world, PATIENCE_S);
     CHECK(world, count_members(world) == before.voter_count + before.learner_count);
     struct raft_membership after = members_of(world);
-    bool has_moved = world->count >= 3 && trial.layout->drives > 1;
-    CHECK(world, has_moved || raft_membership_has(&after, id));
+    CHECK(world, may_move || raft_membership_has(&after, id));
     CHECK(world, write_within(io, victim, 1) == OK);
     check_objects(io, victim);
 }
@@ -346,11 +359,11 @@ STORY(a_lagging_drive_completes_the_majority_of_a_single_host, 1)
 static void return_after_cut(struct io *io, struct world *world)
 {
     struct host *third = &world->hosts[3];
-    stop(io, &world->hosts[1]);
-    if (third->group != NULL)
-        stop(io, third);
-    else /* its start was cancelled */
-        metrics_free(TAKE(third->metrics));
+    EACH_HOST(world)
+    {
+        if (host->group != NULL)
+            stop(io, host);
+    }
     start(io, third);
     start(io, &world->hosts[1]);
     fiber_group_wait(io, &world->starting);
@@ -364,12 +377,14 @@ static void return_after_cut(struct io *io, struct world *world)
 
 static void catch_up_until_cut(struct io *io, struct world *world)
 {
-    enum { COPY_EVENTS = 400 }; /* until the old replica is deleted */
+    enum { SWITCH_EVENTS = 170 }; /* from the stop of the old replica until it is deleted */
     (void)strand_third(io, world);
     lose_second(io, world);
     start(io, &world->hosts[3]);
     await_copying(io, &world->hosts[3]);
-    uint64_t share = COPY_EVENTS / POWER_CUTS;
+    while (world->seed % 8 != 0 && drive_at(&world->hosts[3], 0)->server != NULL)
+        CHECK(world, io_sleep_ms(io, 1) == OK);
+    uint64_t share = SWITCH_EVENTS / POWER_CUTS;
     cut_power_after(world, world->seed % POWER_CUTS * share + sim_draw(world->sim, share),
                     return_after_cut);
     while (io_sleep_ms(io, 1000) == OK)
@@ -393,6 +408,7 @@ int main(void)
         cmocka_unit_test(a_lagging_drive_completes_the_majority_of_a_single_host),
         cmocka_unit_test(a_power_cut_during_the_copy_loses_no_voter_and_no_write),
     };
+    log_set_level(getenv("SHALE_TEST") != NULL ? LOG_INFO : LOG_ERROR);
     cmocka_set_test_filter(getenv("SHALE_TEST")); /* NULL: all */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -158,7 +158,7 @@ static void assert_one_change_then_deletion(struct plan_view *view, uint64_t del
 static void a_full_replica_is_replaced_only_by_one_that_has_caught_up(void **state)
 {
     (void)state;
-    for (uint32_t hosts = 3; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++) {
+    for (uint32_t hosts = 2; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++) {
         for (uint32_t host = 1; host < hosts; host++) {
             struct plan_view view = begin_move(hosts, host);
             view.replicas[hosts].ready = true;

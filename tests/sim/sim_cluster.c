@@ -7,7 +7,7 @@
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
  *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
- *             [--pack] [--splits] [--renames] [--snapshots] [--slow] [--fast]
+ *             [--pack] [--splits] [--renames] [--snapshots] [--slow] [--fast] [--outage]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
@@ -21,6 +21,7 @@
  * --splits splits and moves key ranges during any of these (sim_splits.h).
  * --snapshots takes, reads and restores snapshots, except with --promise (sim_snapshots.h).
  * --fast adds fast drives to the random faults, as some seeds do anyway (sim_cluster_tiers.h).
+ * --outage precedes the random faults with a long outage of one of three hosts.
  * --slow draws hard disks and long, narrow links (runtime/sim_hardware.h).
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
@@ -31,6 +32,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/query_mode.h"
+#include "meta/settings.h"
 #include "runtime/sim_hardware.h"
 #include "sim_buckets.h"
 #include "sim_cluster_tiers.h"
@@ -51,6 +53,7 @@
 
 #define SECRET "a secret of at least thirty-two characters"
 #define SECOND_NS IO_NS_PER_S
+enum { OUTAGE_S = 70, OUTAGE_ENTRIES = 600, OUTAGE_SEGMENT_BYTES = 256 << 10 };
 
 static const char *const fault_names[FAULT_COUNT] = {
     "cut-off", "cut-one-way", "pause", "stop", "kill", "power", "drive", "swap", "empty"};
@@ -724,6 +727,56 @@ static void strike(struct world *world, struct host *host, enum fault fault)
     host->hurt = false;
 }
 
+/* The clients write too slowly to outrun what is kept for an absent voter. */
+static void grow_log_fiber(struct io *io, void *argument)
+{
+    static const uint8_t filler[META_SETTING_BYTES_MAX];
+    struct host *host = argument;
+    struct node *node = host_acquire_node(io, host);
+    for (unsigned i = 0; i <= OUTAGE_ENTRIES; i++) {
+        struct slice value = slice_of(filler, i < OUTAGE_ENTRIES ? sizeof filler : 0);
+        while (meta_setting_put(io, node_meta_client(node), SETTING_ROOT_VARIABLES, 2, NULL,
+                                value) != OK)
+            if (io_sleep_ms(io, 100) != OK)
+                die(host->world, "two hosts do not commit:", host->name);
+    }
+    host_release_node(io, host);
+}
+
+static bool is_serving(void *host)
+{
+    return ((const struct host *)host)->node != NULL;
+}
+
+/* A host stays away until the others have cut their logs, and returns as a second one is lost. The
+ * power may fail again while it catches up (I700). */
+static void outlast_logs(struct world *world)
+{
+    struct host *late = &world->hosts[world->seed % 3];
+    struct host *lost = &world->hosts[(late->number + 1 + draw(world, 2)) % 3];
+    struct counter *copies =
+        metrics_counter(late->metrics, "shale_meta_replicas_rebuilt_total", NULL, "");
+    wait_until_whole(world, "before an outage");
+    uint64_t former_copies = counter_value(copies);
+    host_end(late, true);
+    if (sim_spawn(lost->machine, 0, grow_log_fiber, lost) != OK)
+        die(world, "no fiber", "");
+    (void)sim_run(world->sim, clients_ended, world, sim_now_ns(world->sim) + OUTAGE_S * SECOND_NS);
+    host_end(lost, true);
+    host_start(late);
+    bool is_cut = draw(world, 2) == 0;
+    if (is_cut) {
+        (void)sim_run(world->sim, clients_ended, world,
+                      sim_now_ns(world->sim) + draw(world, 5 * SECOND_NS));
+        host_end(late, true);
+        host_start(late);
+    }
+    if (!sim_run(world->sim, is_serving, late, sim_now_ns(world->sim) + 60 * SECOND_NS))
+        die(world, "a majority does not serve after the outage of", late->name);
+    world->outages += counter_value(copies) > former_copies;
+    host_start(lost);
+}
+
 /* What costs a host its data comes while nothing else is missing; the rest at any time. */
 static void inject(struct world *world)
 {
@@ -848,6 +901,8 @@ static void live(struct world *world, unsigned hosts, unsigned faults, bool has_
     if (sim_spawn(world->outside, 0, clients_fiber, world) != OK)
         die(world, "no fiber", "");
     run_until(world, has_bucket, 100, "no bucket can be made");
+    if (world->has_outage)
+        outlast_logs(world);
     for (unsigned i = 0; i < faults; i++) {
         (void)sim_run(world->sim, clients_ended, world,
                       sim_now_ns(world->sim) + draw(world, 15 * SECOND_NS));
@@ -890,7 +945,7 @@ struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
     bool encrypts, packs, verbose, versions, growth, events, roles, gateways, splits, renames;
-    bool snapshots, is_slow, has_fast_drives;
+    bool snapshots, is_slow, has_fast_drives, has_outage;
 };
 
 /* These have layouts, lifecycle rules or expectations of classes of their own. */
@@ -910,6 +965,7 @@ static struct arguments parse_arguments(int argc, char **argv)
                      : strcmp(argv[i], "--pack") == 0      ? &given.packs
                      : strcmp(argv[i], "--slow") == 0      ? &given.is_slow
                      : strcmp(argv[i], "--fast") == 0      ? &given.has_fast_drives
+                     : strcmp(argv[i], "--outage") == 0    ? &given.has_outage
                      : strcmp(argv[i], "--splits") == 0    ? &given.splits
                      : strcmp(argv[i], "--renames") == 0   ? &given.renames
                      : strcmp(argv[i], "--snapshots") == 0 ? &given.snapshots
@@ -937,7 +993,8 @@ static struct arguments parse_arguments(int argc, char **argv)
         if (value == NULL) {
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
                  "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles] "
-                 "[--gateways] [--pack] [--splits] [--renames] [--snapshots] [--slow] [--fast]");
+                 "[--gateways] [--pack] [--splits] [--renames] [--snapshots] [--slow] [--fast] "
+                 "[--outage]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -965,6 +1022,11 @@ static struct arguments parse_arguments(int argc, char **argv)
                 "sim_cluster: --roles cannot be combined with --promise, --growth or --hosts\n");
         exit(2);
     }
+    if (given.has_outage && (given.growth || given.scenarios != 0 || given.roles || given.hosts)) {
+        fprintf(stderr, "sim_cluster: --outage cannot be combined with --promise, --growth, "
+                        "--roles or --hosts\n");
+        exit(2);
+    }
     if (given.has_fast_drives && excludes_tiers(&given)) {
         fprintf(stderr, "sim_cluster: --fast cannot be combined with --promise, --growth, --roles, "
                         "--versions, --events or --snapshots\n");
@@ -979,7 +1041,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                      struct split_counts *split_counts, struct snapshot_counts *snapshot_counts)
 {
     struct world *world = mem_new(struct world);
-    unsigned hosts = (unsigned)given->hosts;
+    unsigned hosts = given->has_outage ? 3 : (unsigned)given->hosts;
     *world = (struct world){.seed = seed,
                             .next_seed = seed << 20,
                             .versions = given->versions,
@@ -987,9 +1049,12 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .packs = given->packs,
                             .races = given->renames,
                             .is_timed = given->scenarios != 0 || given->growth,
+                            .has_outage = given->has_outage,
+                            .log_segment_bytes = given->has_outage ? OUTAGE_SEGMENT_BYTES : 0,
                             .verbose = given->verbose};
     /* The random faults wait for a cluster that accepts writes, so they must not fill it. */
-    bool needs_space = world->is_timed || given->splits || given->versions || given->snapshots;
+    bool needs_space = world->is_timed || given->splits || given->versions || given->snapshots ||
+                       given->has_outage;
     world->has_tiers =
         given->has_fast_drives || (!excludes_tiers(given) && seed % 7 >= 5 && seed % 8 != 5);
     if (world->has_tiers)
@@ -1018,6 +1083,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     free_world(world);
     events_free(events);
     totals->acknowledged += world->acknowledged;
+    totals->outages += world->outages;
     totals->renames += world->renames;
     totals->directory_renames += world->directory_renames;
     totals->appends += world->appends;
@@ -1048,6 +1114,8 @@ int main(int argc, char **argv)
     printf("sim_cluster: %" PRIu64 " seeds, %" PRIu64 " writes acknowledged, %" PRIu64
            " unknown, %" PRIu64 " refused, %" PRIu64 " reads verified,",
            given.seeds, totals->acknowledged, totals->unknown, totals->refused, totals->verified);
+    if (given.has_outage)
+        printf(" %" PRIu64 " outages that needed a copy,", totals->outages);
     if (given.packs)
         printf(" %" PRIu64 " versions packed,", totals->packed);
     if (given.renames)

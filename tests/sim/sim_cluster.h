@@ -86,10 +86,12 @@ struct world {
     uint64_t scenarios[SCENARIOS_MAX], claims_checked; /* sim_scenarios.h */
     const char *scenario;                              /* that runs; NULL: none */
     unsigned clients_running;
-    bool is_idle;                      /* clients pause, see client_await_work */
-    bool versions;                     /* buckets keep them, see sim_versions.h */
-    bool encrypts;                     /* sim_encryption.h */
-    bool packs;                        /* sim_packing.h */
+    bool is_idle;  /* clients pause, see client_await_work */
+    bool versions; /* buckets keep them, see sim_versions.h */
+    bool encrypts; /* sim_encryption.h */
+    bool packs;    /* sim_packing.h */
+    bool has_outage;
+    uint64_t outages;                  /* after which a voter needed a copy */
     bool has_tiers;                    /* sim_cluster_tiers.h */
     bool races;                        /* sim_renames.h */
     char raced_key[32];                /* between the keys of its present round; or empty */

@@ -453,6 +453,8 @@ stage_sim_cluster() {
     simulate "100 sim_cluster --promise all --faults 3" \
         "3 sim_cluster --promise default --faults 3" \
         "10 sim_cluster --fast --pack --faults 3" \
+        "20 sim_cluster --outage --faults 1" \
+        "10 sim_cluster --outage --splits --pack --faults 1" \
         "3 sim_cluster --faults 3"
 }
 

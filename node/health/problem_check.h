@@ -96,7 +96,8 @@ check_fn check_certificate_validity, check_certificate_expiry, check_tasks, chec
 
 /* --- tier_health.c --- */
 
-check_fn check_fast_space, check_fast_count, check_fast_writes, check_tier_placement;
+check_fn check_fast_space, check_fast_count, check_fast_tolerance, check_fast_writes,
+    check_tier_placement;
 
 /* --- upload_space.c --- */
 

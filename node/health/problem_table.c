@@ -150,6 +150,12 @@ const struct problem PROBLEMS[] = {
      "free space, or bring back or add fast drives; or run `shale admin classes set NAME --drives "
      "ordinary`",
      EFFECT("uploads to classes on the fast drives fail with 503 or 507"), .follows = FAULT_OUTAGE},
+    {"fast_tier_below_target", SEVERITY_ERROR, check_fast_tolerance,
+     "the fast drives are too few, or in too few hosts or zones, for the failures that a class "
+     "should tolerate",
+     "add fast drives, or run `shale admin classes set NAME --drives ordinary`; to accept fewer "
+     "failures, run it with `--drives fast --allow-lower-parity`",
+     .follows = FAULT_OUTAGE},
     {"fast_drives_full", SEVERITY_WARNING, check_fast_space, "the fast drives are nearly full",
      .remedy = "add fast drives, or let a lifecycle rule move objects to another class",
      .follows = FAULT_SPACE},

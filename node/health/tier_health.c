@@ -38,6 +38,12 @@ void check_fast_count(struct io *io, struct check *check)
     report_classes(check, classes);
 }
 
+void check_fast_tolerance(struct io *io, struct check *check)
+{
+    (void)io;
+    check_report_if(check, check->facts->tiers.unprotected_classes != 0);
+}
+
 void check_fast_writes(struct io *io, struct check *check)
 {
     (void)io;

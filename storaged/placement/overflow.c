@@ -48,6 +48,8 @@ static void add_class(const struct storage *storage, uint8_t storage_class,
     room_look_class(storage, storage_class, room);
     struct ladder_choice own = room->choice;
     uint64_t bit = UINT64_C(1) << storage_class;
+    if (storage_class_policy(storage, storage_class).profile.data_shards == 0)
+        state->unprotected_classes |= bit;
     if (room_is_scarce(room))
         state->full_classes |= bit;
     else if (own.rung.data_shards == 0)
@@ -68,7 +70,8 @@ struct tier_state storage_tier_state(struct io *io, const struct storage *storag
     assert(io == storage->home);
     static_assert(STORAGE_CLASS_COUNT <= 64);
     const bool *is_fast = storage->topology->layout.fast;
-    struct tier_state state = {.overflowed_blocks = atomic_load(&storage->overflowed_blocks)};
+    struct tier_state state = {.unprotected_classes = storage->topology->short_classes,
+                               .overflowed_blocks = atomic_load(&storage->overflowed_blocks)};
     bool has_tiers = false;
     for (uint8_t id = 0; id < (uint8_t)STORAGE_CLASS_COUNT; id++) {
         has_tiers |= is_fast[id];

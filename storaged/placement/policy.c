@@ -92,6 +92,16 @@ struct layout layout_of_tier(const struct layout *layout, bool fast)
     return tier;
 }
 
+bool layout_has_fast_tier(const struct layout *layout)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < layout->host_count; i++)
+        has |= layout_host_is_in_tier(&layout->hosts[i], true);
+    for (unsigned id = 0; id < STORAGE_CLASS_COUNT; id++)
+        has |= layout->fast[id];
+    return has;
+}
+
 void layout_host_add_drive(struct layout_host *host, bool fast)
 {
     if (host->drives == STORAGE_DRIVES_MAX)
@@ -179,15 +189,35 @@ static uint32_t count_drives(const struct layout *layout)
     return drives;
 }
 
-/* Hosts that were given up still count, so that losing one does not lower the target, as long as
- * enough hosts remain to meet it. */
-static uint32_t host_failures_promised(const struct layout *layout)
+static uint32_t host_failures_usual(uint32_t host_count)
+{
+    return host_count >= 5 ? 2 : host_count >= 2;
+}
+
+static uint32_t host_failures_possible(const struct layout *layout)
 {
     uint32_t with_drives = 0;
     for (uint32_t i = 0; i < layout->host_count; i++)
         with_drives += layout->hosts[i].drives > 0;
-    uint32_t promised = layout->host_count >= 5 ? 2 : 1;
-    return with_drives == 0 ? 0 : MIN(promised, with_drives - 1);
+    return with_drives == 0 ? 0 : with_drives - 1;
+}
+
+/* Hosts that were given up still count, so that losing one does not lower the target, as long as
+ * enough hosts remain to meet it. */
+static uint32_t host_failures_promised(const struct layout *layout)
+{
+    return MIN(host_failures_usual(layout->host_count), host_failures_possible(layout));
+}
+
+/* The stored promise binds as far as the storage hosts of both tiers together can keep it. Their
+ * number falls only by a decision of the operator, such as a removal or a recovery. */
+static uint32_t host_failures_kept(const struct layout *layout, uint8_t storage_class)
+{
+    uint32_t hosts = 0;
+    for (uint32_t i = 0; i < layout->host_count; i++)
+        hosts += remains_with(&layout->hosts[i], HOST_ROLE_STORAGE);
+    uint8_t owner = layout->profiles[storage_class].data_shards > 0 ? storage_class : 0;
+    return MIN(layout->promises[owner].host_failures, host_failures_usual(hosts));
 }
 
 /* The fewest drives that a failure which the policy tolerates can leave. */
@@ -288,16 +318,18 @@ struct storage_policy policy_derive(const struct layout *layout)
 
 /* Lost fast drives lower no target, because the ordinary ones can stand in for them. The status
  * assesses all blocks at one level above hosts, which is that of the ordinary drives. */
-static struct storage_policy derive_fast(const struct layout *layout, struct redundancy wanted)
+static struct storage_policy derive_fast(const struct layout *layout, uint8_t storage_class)
 {
+    struct redundancy wanted = layout->profiles[storage_class];
     struct layout tier = layout_of_tier(layout, false);
     enum failure_domain domain = protected_domain(&tier);
     tier = layout_of_tier(layout, true);
     struct storage_policy policy = policy_with_parity(&tier, wanted.parity_shards);
-    uint32_t promised = tier.host_count >= 5 ? 2 : tier.host_count >= 2;
+    uint32_t promised =
+        MAX(host_failures_usual(tier.host_count), host_failures_kept(layout, storage_class));
     policy.host_failures = (uint8_t)MIN(promised, wanted.parity_shards);
-    if (policy.domain != domain)
-        policy.domain = DOMAIN_NONE;
+    bool spans_domains = policy.domain == domain || layout->promises[storage_class].spans_domains;
+    policy.domain = spans_domains && wanted.parity_shards > 0 ? domain : DOMAIN_NONE;
     policy.profile = fit_profile(&tier, policy, wanted);
     return policy;
 }
@@ -305,10 +337,12 @@ static struct storage_policy derive_fast(const struct layout *layout, struct red
 struct storage_policy policy_derive_class(const struct layout *layout, uint8_t storage_class)
 {
     if (layout->fast[storage_class])
-        return derive_fast(layout, layout->profiles[storage_class]);
+        return derive_fast(layout, storage_class);
+    uint32_t kept = host_failures_kept(layout, storage_class);
     struct layout remaining = layout_of_tier(layout, false);
     layout = &remaining;
-    uint32_t failures = host_failures_promised(layout);
+    uint32_t failures =
+        MAX(host_failures_promised(layout), MIN(kept, host_failures_possible(layout)));
     struct redundancy stored = layout_profile(layout, storage_class);
     struct redundancy wanted = stored.data_shards > 0 ? stored : requested_profile(layout);
     bool is_default = wanted.data_shards == 0;
@@ -318,6 +352,7 @@ struct storage_policy policy_derive_class(const struct layout *layout, uint8_t s
         wanted.parity_shards = (uint8_t)MAX(wanted.parity_shards, layout->parity_committed);
 
     struct storage_policy policy = policy_with_parity(layout, wanted.parity_shards);
+    policy.host_failures = (uint8_t)MIN(failures, wanted.parity_shards);
     /* From three hosts on, writes continue during a tolerated failure. A block needs more drives
      * than parity shards, and the failure may not leave that many. */
     if (is_default && layout->host_count >= 3 && failures > 0) {
@@ -337,6 +372,79 @@ uint8_t policy_parity_after_removal(struct layout layout, const struct drive_rec
             layout_host_add_drive(&layout.hosts[host - layout.hosts], drives[i].fast);
     }
     return policy_derive(&layout).profile.parity_shards;
+}
+
+/* --- promises --- */
+
+/* The policy of a fast class under policy_standard_rule. Its profile is {0, 0} unless the whole
+ * setting then fits the fast drives. */
+static struct storage_policy match_standard(const struct layout *layout, uint8_t storage_class)
+{
+    struct redundancy wanted = layout->profiles[storage_class];
+    struct storage_policy standard = policy_derive(layout);
+    struct storage_policy policy = derive_fast(layout, storage_class);
+    policy.host_failures =
+        (uint8_t)MAX(policy.host_failures, MIN(standard.host_failures, wanted.parity_shards));
+    policy.domain = wanted.parity_shards > 0 ? standard.domain : DOMAIN_NONE;
+    AUTO_FREE struct layout *tier = mem_new(struct layout);
+    *tier = layout_of_tier(layout, true);
+    bool fits = is_same_profile(fit_profile(tier, policy, wanted), wanted);
+    policy.profile = fits ? wanted : (struct redundancy){0};
+    return policy;
+}
+
+static bool is_below_standard(const struct layout *layout, uint8_t storage_class)
+{
+    if (!layout->fast[storage_class])
+        return false;
+    struct storage_policy own = derive_fast(layout, storage_class);
+    struct storage_policy due = match_standard(layout, storage_class);
+    return due.profile.data_shards == 0 &&
+           (own.host_failures < due.host_failures || own.domain != due.domain);
+}
+
+struct class_promise policy_raise_promise(const struct layout *layout, uint8_t storage_class)
+{
+    struct class_promise stored = layout->promises[storage_class];
+    bool fast = layout->fast[storage_class];
+    /* With one tier, the number of hosts says it all. */
+    if (!layout_has_fast_tier(layout) || (storage_class != STORAGE_CLASS_STANDARD &&
+                                          layout->profiles[storage_class].data_shards == 0))
+        return stored;
+    struct storage_policy policy = {0};
+    if (fast)
+        policy = match_standard(layout, storage_class);
+    if (policy.profile.data_shards == 0)
+        policy = policy_derive_class(layout, storage_class);
+    struct class_promise raised = {
+        .host_failures = (uint8_t)MAX(stored.host_failures, policy.host_failures),
+        .spans_domains = stored.spans_domains || (fast && policy.domain != DOMAIN_NONE)};
+    /* An outage can lower STANDARD for a while, which must not use up the operator's consent. */
+    bool has_risen =
+        raised.host_failures > stored.host_failures || raised.spans_domains != stored.spans_domains;
+    raised.accepts_less =
+        stored.accepts_less && (!has_risen || is_below_standard(layout, storage_class));
+    return raised;
+}
+
+void policy_renew_promise(struct layout *layout, uint8_t storage_class)
+{
+    struct class_promise *promise = &layout->promises[storage_class];
+    *promise = (struct class_promise){0};
+    *promise = policy_raise_promise(layout, storage_class);
+    promise->accepts_less = is_below_standard(layout, storage_class);
+}
+
+struct spread_rule policy_standard_rule(const struct layout *layout, uint8_t storage_class)
+{
+    assert(layout->fast[storage_class]);
+    return policy_rule(match_standard(layout, storage_class));
+}
+
+bool policy_falls_short(const struct layout *layout, uint8_t storage_class)
+{
+    return !layout->promises[storage_class].accepts_less &&
+           is_below_standard(layout, storage_class);
 }
 
 /* --- the metadata --- */

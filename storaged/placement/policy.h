@@ -28,6 +28,14 @@ struct layout_host {
     bool leaving;         /* it is being removed: it has a site, but the policy does not count it */
 };
 
+/* What a storage class has been promised besides its parity. The policy keeps to it when drives or
+ * hosts leave the class's tier, and only an operator lowers it (I643). */
+struct class_promise {
+    uint8_t host_failures;
+    bool spans_domains; /* a fast class tolerates the loss of a zone or rack, if STANDARD does */
+    bool accepts_less;  /* an operator has agreed that a fast class tolerates less than STANDARD */
+};
+
 /* All members, including those that are offline or whose drives were given up. */
 struct layout {
     struct layout_host hosts[META_HOSTS_MAX];
@@ -40,6 +48,8 @@ struct layout {
     bool fast[STORAGE_CLASS_COUNT];
     uint8_t compression[STORAGE_CLASS_COUNT]; /* of enum compression */
     bool predates_compression;                /* storage_keep_uncompressed */
+    /* Of class 0, and of the classes with their own profile. */
+    struct class_promise promises[STORAGE_CLASS_COUNT];
 };
 
 /* NULL: not a member. */
@@ -76,6 +86,23 @@ struct storage_policy policy_derive(const struct layout *layout);
 
 /* The same for the volumes of one storage class, on its tier; policy_derive is that of class 0. */
 struct storage_policy policy_derive_class(const struct layout *layout, uint8_t storage_class);
+
+/* The promise of a class, raised to what its tier now provides. */
+struct class_promise policy_raise_promise(const struct layout *layout, uint8_t storage_class);
+
+/* Replace the promise of a class with just what its tier provides, as an operator may agree to. */
+void policy_renew_promise(struct layout *layout, uint8_t storage_class);
+
+/* The rule of a fast class if it tolerated what STANDARD does, as far as its parity allows. */
+struct spread_rule policy_standard_rule(const struct layout *layout, uint8_t storage_class);
+
+/* True if the fast drives are in too few hosts or zones for that rule, as after a growth by hosts
+ * without any, and no operator has accepted it. The policy of the class stays what they provide,
+ * because STANDARD may have too little parity to take its writes. */
+bool policy_falls_short(const struct layout *layout, uint8_t storage_class);
+
+/* False while no host has fast drives and no class asks for them. */
+bool layout_has_fast_tier(const struct layout *layout);
 
 /* The parity that a removal asks for. Drives that were lost on the other hosts count as present,
  * because the operator has accepted only the loss of the leaving ones (I57). */

@@ -2,50 +2,97 @@
 #include "profile_settings.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "base/text.h"
 #include "drives.h"
 #include "hosts.h"
+#include "meta/features.h"
 #include "meta/settings.h"
 #include "placement.h"
 #include "storaged/profiles.h"
 #include "topology_state.h"
 #include <assert.h>
+#include <string.h>
 
 enum {
     PROFILE_VERSION = 1,
     PROFILE_VERSION_PROPERTIES = 2,
+    PROFILE_VERSION_PROMISE = 3,
+    HOST_FAILURES_STORED_MAX = 2,
     ROW_PREDATES_COMPRESSION = STORAGE_CLASS_COUNT, /* follows the rows of the classes */
 };
 
-static bool has_properties(struct class_setting setting)
+/* One row, so that a change of the class and of its promise are one commit. */
+struct class_row {
+    struct class_setting setting;
+    struct class_promise promise;
+};
+
+static struct class_row row_of(const struct layout *layout, uint8_t storage_class)
 {
-    return setting.fast || setting.compression != COMPRESSION_AUTO;
+    return (struct class_row){{layout->profiles[storage_class], layout->fast[storage_class],
+                               layout->compression[storage_class]},
+                              layout->promises[storage_class]};
 }
 
-/* A setting that is only a profile has the version that every release reads. */
-static void walk(struct codec *codec, struct class_setting *setting)
+static void set_row(struct layout *layout, uint8_t storage_class, struct class_row row)
+{
+    layout->profiles[storage_class] = row.setting.profile;
+    layout->fast[storage_class] = row.setting.fast;
+    layout->compression[storage_class] = (uint8_t)row.setting.compression;
+    layout->promises[storage_class] = row.promise;
+}
+
+/* The oldest version that can express the row. */
+static uint8_t version_of(struct class_row row)
+{
+    if (row.promise.host_failures > 0 || row.promise.spans_domains || row.promise.accepts_less)
+        return PROFILE_VERSION_PROMISE;
+    return row.setting.fast || row.setting.compression != COMPRESSION_AUTO
+               ? PROFILE_VERSION_PROPERTIES
+               : PROFILE_VERSION;
+}
+
+static void walk(struct codec *codec, struct class_row *row)
 {
     struct slice input = codec->in.rest;
-    bool is_long = codec_reading(codec)
-                       ? input.bytes > 0 && input.data[0] == PROFILE_VERSION_PROPERTIES
-                       : has_properties(*setting);
-    codec_version(codec, is_long ? PROFILE_VERSION_PROPERTIES : PROFILE_VERSION);
-    CODEC_NUMBER(codec, setting->profile.data_shards, CODEC_DATA_SHARDS_MAX);
-    CODEC_NUMBER(codec, setting->profile.parity_shards, CODEC_PARITY_SHARDS_MAX);
-    if (is_long) {
-        CODEC_NUMBER(codec, setting->compression, COMPRESSION_OFF);
-        CODEC_FLAGS(codec, &setting->fast);
+    uint8_t version = version_of(*row);
+    if (codec_reading(codec) && input.bytes > 0 && input.data[0] <= PROFILE_VERSION_PROMISE)
+        version = input.data[0];
+    codec_version(codec, version);
+    CODEC_NUMBER(codec, row->setting.profile.data_shards, CODEC_DATA_SHARDS_MAX);
+    CODEC_NUMBER(codec, row->setting.profile.parity_shards, CODEC_PARITY_SHARDS_MAX);
+    if (version >= PROFILE_VERSION_PROPERTIES) {
+        CODEC_NUMBER(codec, row->setting.compression, COMPRESSION_OFF);
+        CODEC_FLAGS(codec, &row->setting.fast);
     }
+    if (version >= PROFILE_VERSION_PROMISE) {
+        CODEC_NUMBER(codec, row->promise.host_failures, HOST_FAILURES_STORED_MAX);
+        CODEC_FLAGS(codec, &row->promise.spans_domains, &row->promise.accepts_less);
+    }
+    if (version != version_of(*row))
+        codec_fail(codec);
 }
 
 /* Empty if nothing is set. */
-static struct bytes encode(struct class_setting setting)
+static struct bytes encode(struct class_row row)
 {
     struct bytes value = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&value);
-    if (setting.profile.data_shards > 0 || has_properties(setting))
-        walk(&codec, &setting);
+    if (row.setting.profile.data_shards > 0 || version_of(row) > PROFILE_VERSION)
+        walk(&codec, &row);
     return value;
+}
+
+/* ERR_PRECONDITION: the stored row is not `former`. */
+static enum err replace_row(struct io *io, const struct storage *storage, uint8_t storage_class,
+                            struct class_row former, struct class_row row)
+{
+    AUTO_VALUE(bytes) stored = encode(former);
+    AUTO_VALUE(bytes) value = encode(row);
+    struct slice expected = bytes_slice(&stored);
+    return meta_setting_put(io, storage->meta, SETTING_PROFILE, storage_class, &expected,
+                            bytes_slice(&value));
 }
 
 static bool is_valid(uint64_t storage_class, struct class_setting setting)
@@ -89,17 +136,28 @@ enum err profile_settings_load(struct io *io, const struct storage *storage, str
         layout->predates_compression |= id == ROW_PREDATES_COMPRESSION;
         if (id >= STORAGE_CLASS_COUNT)
             continue;
-        struct class_setting setting = {0};
+        struct class_row row = {0};
         struct codec codec = codec_reader(bytes_slice(&page->settings[i].value));
-        walk(&codec, &setting);
-        if (!is_valid(id, setting))
+        walk(&codec, &row);
+        if (!is_valid(id, row.setting))
             codec_fail(&codec);
         TRY(codec_finish(&codec, "storage class setting"));
-        layout->profiles[id] = setting.profile;
-        layout->fast[id] = setting.fast;
-        layout->compression[id] = (uint8_t)setting.compression;
+        set_row(layout, (uint8_t)id, row);
     }
     log_overridden_flag(storage, layout->compression[STORAGE_CLASS_STANDARD]);
+    return OK;
+}
+
+enum err profile_settings_promise(struct io *io, const struct storage *storage,
+                                  struct layout *layout, uint8_t storage_class,
+                                  struct class_promise promise)
+{
+    struct class_row former = row_of(layout, storage_class);
+    if (memcmp(&former.promise, &promise, sizeof promise) == 0)
+        return OK;
+    TRY(replace_row(io, storage, storage_class, former,
+                    (struct class_row){former.setting, promise}));
+    layout->promises[storage_class] = promise;
     return OK;
 }
 
@@ -123,9 +181,7 @@ struct class_setting storage_class_setting(const struct storage *storage, uint8_
 {
     assert(storage_class < STORAGE_CLASS_COUNT);
     pthread_mutex_lock(storage->mutex);
-    const struct layout *layout = &storage->topology->layout;
-    struct class_setting setting = {layout->profiles[storage_class], layout->fast[storage_class],
-                                    layout->compression[storage_class]};
+    struct class_setting setting = row_of(&storage->topology->layout, storage_class).setting;
     pthread_mutex_unlock(storage->mutex);
     return setting;
 }
@@ -179,16 +235,31 @@ static enum err release_parity(struct io *io, struct storage *storage)
     return drives_set_floor(io, storage, automatic.parity_shards);
 }
 
+/* Without consent the promise stays, and the estimate has shown that the change keeps it. */
+static struct class_promise promise_after(const struct storage *storage, uint8_t storage_class,
+                                          struct class_setting setting, bool allows_lower_parity)
+{
+    if (storage_class != STORAGE_CLASS_STANDARD && setting.profile.data_shards == 0)
+        return (struct class_promise){0};
+    AUTO_FREE struct layout *layout = mem_copy(&storage->topology->layout, sizeof *layout);
+    set_row(layout, storage_class, (struct class_row){setting, layout->promises[storage_class]});
+    if (allows_lower_parity)
+        policy_renew_promise(layout, storage_class);
+    return policy_raise_promise(layout, storage_class);
+}
+
 /* The profile goes first: after a crash in between, objects get more parity than was asked for. */
 static enum err store(struct io *io, struct storage *storage, uint8_t storage_class,
                       struct class_setting former, struct class_setting setting,
                       bool allows_lower_parity)
 {
-    AUTO_VALUE(bytes) stored = encode(former);
-    AUTO_VALUE(bytes) value = encode(setting);
-    struct slice expected = bytes_slice(&stored);
-    TRY(meta_setting_put(io, storage->meta, SETTING_PROFILE, storage_class, &expected,
-                         bytes_slice(&value)));
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, storage->meta, &level));
+    struct class_row stored = {former, storage->topology->layout.promises[storage_class]};
+    struct class_row row = {.setting = setting};
+    if (level_has(level, FEATURE_CLASS_PROMISES))
+        row.promise = promise_after(storage, storage_class, setting, allows_lower_parity);
+    TRY(replace_row(io, storage, storage_class, stored, row));
     if (allows_lower_parity && storage_class == STORAGE_CLASS_STANDARD)
         return release_parity(io, storage);
     return OK;

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
+#include "meta/features.h"
 #include "meta/removal.h"
 #include "meta/settings.h"
 #include "profile_settings.h"
@@ -275,6 +276,48 @@ static enum err commit_parity(struct io *io, struct storage *storage, struct lay
     return err == ERR_PRECONDITION ? OK : err; /* the next refresh reads the new value */
 }
 
+/* --- the promises of the classes --- */
+
+/* I643: the coordinator raises them. A removal with --allow-lower-parity lowers them, and any host
+ * may record that first, because the leaving drives cannot be emptied under the old ones. */
+static enum err commit_promises(struct io *io, const struct storage *storage, struct layout *layout,
+                                const struct consent *consent)
+{
+    if (!storage->topology->published || !is_member(storage) || is_incomplete(storage, layout) ||
+        !(consent->is_given || storage_is_steward(storage)))
+        return OK;
+    AUTO_FREE struct layout *allowed = mem_copy(layout, sizeof *layout);
+    for (uint32_t i = 0; consent->is_given && i < allowed->host_count; i++)
+        allowed->hosts[i].leaving = consent->hosts[i];
+    for (uint8_t id = 0; id < (uint8_t)STORAGE_CLASS_COUNT; id++) {
+        if (consent->is_given)
+            policy_renew_promise(allowed, id);
+        enum err err =
+            profile_settings_promise(io, storage, layout, id, policy_raise_promise(allowed, id));
+        if (err != ERR_PRECONDITION && err != ERR_NO_SPACE) /* the next refresh tries again */
+            TRY(err);
+    }
+    return OK;
+}
+
+/* *out_short: the classes for which policy_falls_short. There are none during an upgrade, when
+ * nobody could accept that. */
+static enum err review_promises(struct io *io, const struct storage *storage, struct layout *layout,
+                                const struct consent *consent, uint64_t *out_short)
+{
+    uint32_t level = 0;
+    *out_short = 0;
+    if (!layout_has_fast_tier(layout))
+        return OK;
+    TRY(meta_feature_level(io, storage->meta, &level));
+    if (!level_has(level, FEATURE_CLASS_PROMISES))
+        return OK;
+    TRY(commit_promises(io, storage, layout, consent));
+    for (uint8_t id = 0; id < (uint8_t)STORAGE_CLASS_COUNT; id++)
+        *out_short |= (uint64_t)policy_falls_short(layout, id) << id;
+    return OK;
+}
+
 /* --- refreshing --- */
 
 static const char *domain_name(enum failure_domain domain)
@@ -344,11 +387,17 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     struct consent consent;
     TRY(mark_leaving(io, storage, &layout, &consent));
     TRY(commit_parity(io, storage, &layout, drives, &consent));
+    uint64_t short_classes = 0;
+    TRY(review_promises(io, storage, &layout, &consent, &short_classes));
     struct storage_policy policy = policy_derive(&layout);
     struct storage_policy class_policies[STORAGE_CLASS_COUNT];
-    for (unsigned i = 0; i < STORAGE_CLASS_COUNT; i++)
+    struct spread_rule due_rules[STORAGE_CLASS_COUNT];
+    for (uint8_t i = 0; i < (uint8_t)STORAGE_CLASS_COUNT; i++) {
         class_policies[i] =
-            layout.profiles[i].data_shards > 0 ? policy_derive_class(&layout, (uint8_t)i) : policy;
+            layout.profiles[i].data_shards > 0 ? policy_derive_class(&layout, i) : policy;
+        due_rules[i] = (short_classes >> i & 1) != 0 ? policy_standard_rule(&layout, i)
+                                                     : policy_rule(class_policies[i]);
+    }
     enum failure_domain metadata_domain = policy_metadata_domain(&layout, policy);
     char warning[STORAGE_POLICY_WARNING_BYTES] = "";
     if (!is_incomplete(storage, &layout)) {
@@ -360,7 +409,9 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     topology->layout = layout;
     topology->policy = policy;
     topology->metadata_domain = metadata_domain;
+    topology->short_classes = short_classes;
     memcpy(topology->class_policies, class_policies, sizeof class_policies);
+    memcpy(topology->due_rules, due_rules, sizeof due_rules);
     memcpy(topology->warning, warning, sizeof warning);
     pthread_mutex_unlock(storage->mutex);
     if (is_incomplete(storage, &layout) || !is_member(storage))
@@ -402,6 +453,15 @@ struct storage_policy storage_class_policy(const struct storage *storage, uint8_
     struct storage_policy policy = storage->topology->class_policies[storage_class];
     pthread_mutex_unlock(storage->mutex);
     return policy;
+}
+
+struct spread_rule topology_due_rule(const struct storage *storage, uint8_t storage_class)
+{
+    assert(storage_class < STORAGE_CLASS_COUNT);
+    pthread_mutex_lock(storage->mutex);
+    struct spread_rule rule = storage->topology->due_rules[storage_class];
+    pthread_mutex_unlock(storage->mutex);
+    return rule;
 }
 
 struct storage_policy storage_policy(const struct storage *storage)

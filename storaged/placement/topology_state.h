@@ -9,6 +9,8 @@ struct topology {
     struct layout layout; /* no hosts: a single host, or not loaded yet */
     struct storage_policy policy;
     struct storage_policy class_policies[STORAGE_CLASS_COUNT]; /* [0] equals `policy` */
+    struct spread_rule due_rules[STORAGE_CLASS_COUNT];         /* topology_due_rule */
+    uint64_t short_classes;                                    /* policy_falls_short, a bit each */
     enum failure_domain metadata_domain;
     char warning[STORAGE_POLICY_WARNING_BYTES];
     bool published; /* this host's flags, since it started */
@@ -38,6 +40,10 @@ struct redundancy topology_stored_profile(const struct storage *storage, uint8_t
 
 /* The same, or else this host's --redundancy. */
 struct redundancy topology_wanted_profile(const struct storage *storage, uint8_t storage_class);
+
+/* The failures against which the status judges the blocks of a class: those of its policy, unless
+ * it falls short of STANDARD. From any reactor. */
+struct spread_rule topology_due_rule(const struct storage *storage, uint8_t storage_class);
 
 /* Changes whenever a drive becomes known, a host changes its site, or a class its rule or tier. On
  * the home reactor. */

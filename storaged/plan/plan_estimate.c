@@ -192,13 +192,15 @@ static void check_tolerance(const struct side *before, const struct side *after,
 {
     const struct goal *old = planner_goal(before->planner, storage_class);
     const struct goal *new = planner_goal(after->planner, storage_class);
-    struct tolerance was =
-        tolerance_of_goal(old, before->planner->cluster->targets[storage_class].rule);
+    struct spread_rule promised = before->planner->cluster->targets[storage_class].rule;
+    struct tolerance was = tolerance_of_goal(old, promised);
     struct tolerance is =
         tolerance_of_goal(new, after->planner->cluster->targets[storage_class].rule);
     /* Lost drives may have lowered the profile of new blocks, but not that of stored ones. */
     uint8_t committed = before->planner->cluster->targets[storage_class].parity_min;
     was.drives = was.drives > committed ? was.drives : committed;
+    was.hosts = MAX(was.hosts, promised.host_failures);
+    was.zones = MAX(was.zones, promised.domain != DOMAIN_NONE);
     if (is.drives >= was.drives && is.hosts >= was.hosts && is.zones >= was.zones)
         return;
     bool drives = is.drives < was.drives;

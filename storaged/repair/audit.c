@@ -65,10 +65,11 @@ static void add_drive(struct audit *audit, uint64_t host)
 static struct tolerance find_target(const struct storage *storage, uint8_t storage_class)
 {
     struct storage_policy policy = storage_class_policy(storage, storage_class);
+    struct spread_rule rule = topology_due_rule(storage, storage_class);
     uint8_t parity = policy.profile.parity_shards;
     return (struct tolerance){.drives = parity > policy.parity_floor ? parity : policy.parity_floor,
-                              .hosts = policy.host_failures,
-                              .zones = policy.domain != DOMAIN_NONE};
+                              .hosts = rule.host_failures,
+                              .zones = rule.domain != DOMAIN_NONE};
 }
 
 /* Returns whether the coordinator had them all. */

@@ -42,6 +42,11 @@ static void apply_change(const struct storage *storage, const struct snapshot *s
     }
     if (change->allows_lower_parity && change->storage_class == STORAGE_CLASS_STANDARD)
         out->layout.parity_committed = 0;
+    /* Also without consent, so that the refusal can say how far the tolerance would fall. */
+    for (uint8_t id = 0; id < (uint8_t)STORAGE_CLASS_COUNT; id++) {
+        if (change->removed_count > 0 || (change->sets_profile && id == change->storage_class))
+            policy_renew_promise(&out->layout, id);
+    }
     snapshot_targets(storage, snapshot, &out->layout, out->drives, out->cluster.targets);
 }
 

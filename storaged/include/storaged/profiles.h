@@ -36,9 +36,9 @@ bool storage_class_compresses(const struct storage *storage, uint8_t storage_cla
 bool storage_client_compresses(const struct storage_client *client, uint8_t storage_class);
 
 /* Replace the setting of a class. The caller has checked a change of the profile or the tier with
- * storage_estimate. For class 0, `allows_lower_parity` also releases the cluster from the parity
- * that it has committed to. On reactor 0.
- * ERR_PRECONDITION: the stored setting is no longer `former`. */
+ * storage_estimate. `allows_lower_parity` releases the class from the host and zone failures that
+ * it was promised, and for class 0 the cluster from its committed parity. On reactor 0.
+ * ERR_PRECONDITION: the stored setting is no longer `former`, or its promise has just changed. */
 enum err storage_class_set(struct io *io, struct storage *storage, uint8_t storage_class,
                            struct class_setting former, struct class_setting setting,
                            bool allows_lower_parity);

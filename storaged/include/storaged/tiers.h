@@ -15,6 +15,9 @@ struct tier_state {
     /* Of the above, those whose new blocks go to STANDARD's volumes, and those whose writes fail.
      * The rest use up the fast drives, because STANDARD is full or tolerates fewer failures. */
     uint64_t overflowing_classes, refusing_classes;
+    /* Even with all drives online, the tier cannot give them the tolerance that they were promised,
+     * or that of STANDARD. */
+    uint64_t unprotected_classes;
     uint64_t overflowed_blocks; /* by this process since it started */
     /* Volumes with a slot outside their class's tier, by that tier. The backlog counts their return
      * as WORK_PROFILE, and says what blocks it. */

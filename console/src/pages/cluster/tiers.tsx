@@ -1,5 +1,5 @@
 // Capacity and tolerance of the ordinary and the fast drives.
-import type { Assessment, Redundancy, Tier, TierCapacity } from "../../api/cluster";
+import type { Assessment, Redundancy, RedundancyState, Tier, TierCapacity } from "../../api/cluster";
 import { formatBytes, formatCount } from "../../lib/format";
 import { Card } from "../../ui/layout";
 import { Meter } from "../../ui/values";
@@ -20,12 +20,19 @@ function describeSpace({ profile, used_bytes, usable_bytes, has_classes }: TierC
   return has_classes ? "They are too few for their storage classes." : "No storage class uses them.";
 }
 
+/** Its data may be safe on the other tier, or there may be none, but a tier without its drives is not healthy. */
+function stateOf(of: TierCapacity, data: Assessment | undefined): RedundancyState | undefined {
+  const lacksDrives = of.has_classes && (!of.profile || of.online_drives === 0);
+  return lacksDrives && (data?.state ?? "ok") === "ok" ? "below_target" : data?.state;
+}
+
 function TierCard({ tier, of, data }: { tier: Tier; of: TierCapacity; data: Assessment | undefined }) {
+  const state = stateOf(of, data);
   return (
     <Card
       title={TITLES[tier]}
       description={`${of.online_drives} of ${formatCount(of.drives, "drive")} online, ${formatBytes(of.size_bytes)} in all`}
-      actions={data && <StateBadge state={data.state} />}
+      actions={state && <StateBadge state={state} />}
     >
       <div class="stack">
         {of.profile && <Meter label={`Space used on the ${tier} drives`} value={of.used_bytes} max={of.usable_bytes} />}

@@ -116,6 +116,128 @@ static void hosts_with_only_fast_drives_do_not_change_the_standard_policy(void *
     }
 }
 
+/* As the coordinator does. */
+static void raise_promises(struct model *model)
+{
+    for (uint8_t id = 0; id <= (uint8_t)HOT; id++)
+        model->layout.promises[id] = policy_raise_promise(&model->layout, id);
+    model_refresh(model);
+}
+
+/* Drain the host's drives of one tier, and restart it without them. */
+static void leave_tier(struct model *model, uint64_t host, bool fast)
+{
+    for (unsigned step = 0; step < 2; step++) {
+        for (uint32_t i = 0; i < model->cluster.drive_count; i++) {
+            if (model->drives[i].site.host == host && model->drives[i].fast == fast)
+                set_drive(model, i, step == 0 ? DRIVE_DRAINING : DRIVE_LOST);
+        }
+        if (step == 1)
+            model->layout.hosts[host - 1].flags.tiers = fast ? HOST_ORDINARY : HOST_FAST;
+        raise_promises(model);
+        model_run(model);
+    }
+}
+
+static void assert_hot_tolerates(const struct model *model, int32_t hosts, int32_t zones)
+{
+    assert_true(model->cluster.volume_count > 0);
+    for (uint32_t i = 0; i < model->cluster.volume_count; i++) {
+        struct tolerance tolerance = model_tolerance(model, &model->volumes[i].placement);
+        assert_int_equal(tolerance.hosts, hosts);
+        assert_int_equal(tolerance.zones, zones);
+    }
+}
+
+static void a_class_keeps_its_hosts_when_ssds_are_removed(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 3, 1, DISK_BYTES, 0);
+    model_add_drives(model, 1, 2, SSD_BYTES, true);
+    model_add_drives(model, 2, 2, SSD_BYTES, true);
+    set_class(model, 1, 1, true);
+    raise_promises(model);
+    write_class(model, HOT, 10, 64 * MIB);
+    leave_tier(model, 2, true);
+    assert_hot_tolerates(model, 1, 0);
+    assert_blocked(model, "to the fast drives");
+    assert_int_equal(policy_derive_class(&model->layout, HOT).profile.data_shards, 0);
+
+    policy_renew_promise(&model->layout, HOT);
+    raise_promises(model);
+    model_run(model);
+    assert_at_rest_in_tiers(model);
+    assert_hot_tolerates(model, 0, 0);
+    assert_false(policy_falls_short(&model->layout, HOT));
+}
+
+static void a_class_keeps_its_zones_when_ssds_are_removed(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    for (const char *zone = "abc"; *zone != '\0'; zone++)
+        model_add_hosts(model, 2, 1, DISK_BYTES, *zone);
+    for (uint64_t host = 1; host <= 3; host++)
+        model_add_drives(model, host, 1, SSD_BYTES, true);
+    set_class(model, 1, 1, true);
+    raise_promises(model);
+    assert_false(policy_falls_short(&model->layout, HOT));
+    write_class(model, HOT, 10, 64 * MIB);
+    leave_tier(model, 3, true);
+    assert_hot_tolerates(model, 1, 1);
+    assert_blocked(model, "to the fast drives");
+}
+
+static void standard_keeps_its_hosts_when_one_has_only_ssds_left(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 5, 2, DISK_BYTES, 0);
+    model_add_drives(model, 5, 1, SSD_BYTES, true);
+    raise_promises(model);
+    leave_tier(model, 5, false);
+    struct storage_policy policy = policy_derive(&model->layout);
+    assert_int_equal(policy.host_failures, 2);
+    assert_memory_equal(&policy.profile, (&(struct redundancy){2, 2}), sizeof policy.profile);
+    model->layout.hosts[4].leaving = true;
+    assert_int_equal(policy_derive(&model->layout).host_failures, 1);
+}
+
+static void growth_without_ssds_falls_short_until_it_is_accepted(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 1, 2, DISK_BYTES, 0);
+    model_add_drives(model, 1, 4, SSD_BYTES, true);
+    set_class(model, 2, 2, true);
+    policy_renew_promise(&model->layout, HOT); /* consent on one host is none for three */
+    assert_false(policy_falls_short(&model->layout, HOT));
+    model_add_hosts(model, 2, 2, DISK_BYTES, 0);
+    raise_promises(model);
+    assert_true(policy_falls_short(&model->layout, HOT));
+    assert_int_equal(policy_standard_rule(&model->layout, HOT).host_failures, 1);
+    assert_int_equal(policy_derive_class(&model->layout, HOT).profile.data_shards, 2);
+
+    policy_renew_promise(&model->layout, HOT);
+    raise_promises(model);
+    assert_false(policy_falls_short(&model->layout, HOT));
+
+    /* Once the class has caught up, the consent is used up. */
+    model_add_drives(model, 2, 2, SSD_BYTES, true);
+    raise_promises(model);
+    model_add_hosts(model, 2, 2, DISK_BYTES, 0);
+    raise_promises(model);
+    assert_true(policy_falls_short(&model->layout, HOT));
+
+    /* Four hosts can hold 2+2 so that any two may fail. */
+    model_add_drives(model, 3, 1, SSD_BYTES, true);
+    model_add_drives(model, 4, 1, SSD_BYTES, true);
+    assert_false(policy_falls_short(&model->layout, HOT));
+    raise_promises(model);
+    assert_int_equal(policy_derive_class(&model->layout, HOT).host_failures, 2);
+}
+
 /* --- the planner --- */
 
 static void a_change_of_tier_moves_the_class_and_nothing_else(void **state)
@@ -361,6 +483,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_with_only_fast_drives_do_not_change_the_standard_policy),
+        cmocka_unit_test(a_class_keeps_its_hosts_when_ssds_are_removed),
+        cmocka_unit_test(a_class_keeps_its_zones_when_ssds_are_removed),
+        cmocka_unit_test(standard_keeps_its_hosts_when_one_has_only_ssds_left),
+        cmocka_unit_test(growth_without_ssds_falls_short_until_it_is_accepted),
         cmocka_unit_test(a_change_of_tier_moves_the_class_and_nothing_else),
         cmocka_unit_test(a_change_of_tier_and_profile_writes_the_data_once),
         cmocka_unit_test(an_offline_host_starts_no_rebuild_during_a_change_of_tier),

@@ -46,12 +46,12 @@ enum err meta_pack_commit(struct io *io, struct meta_client *client,
                           &(struct command){.type = COMMAND_PACK_COMMIT, .pack = *commit});
 }
 
-enum err meta_stale_packs_list(struct io *io, struct meta_client *client, uint64_t group,
-                               struct block_id after, struct stale_packs *out_page)
+enum err meta_packs_list(struct io *io, struct meta_client *client, uint64_t group,
+                         enum pack_filter filter, struct block_id after, struct pack_page *out_page)
 {
     TRY(client_require_level(io, client, FEATURE_PACK_PURGE));
-    struct stale_packs_query query = {.after = after};
-    TRY(client_query_at(io, client, group, &stale_packs_query, &query));
+    struct packs_query query = {.filter = filter, .after = after};
+    TRY(client_query_at(io, client, group, &packs_query, &query));
     *out_page = query.page;
     return OK;
 }

@@ -93,7 +93,7 @@ static const struct query_type *const types[] = {
     [74] = &event_feed_query,
 
     [90] = &pack_queue_query,
-    [91] = &stale_packs_query,
+    [91] = &packs_query,
     [190] = &range_buckets_query,
     [191] = &schedule_query,
 

@@ -52,10 +52,10 @@ const struct query_type pack_queue_query = {
     .release = pack_queue_release,
 };
 
-static enum err stale_packs_run(struct lane *lane, struct state *state, void *argument)
+static enum err packs_run(struct lane *lane, struct state *state, void *argument)
 {
-    struct stale_packs_query *query = argument;
-    return state_stale_packs_list(lane, state, query->after, &query->page);
+    struct packs_query *query = argument;
+    return state_packs_list(lane, state, query->filter, query->after, &query->page);
 }
 
 static void walk_id(struct codec *codec, struct block_id *id)
@@ -64,27 +64,28 @@ static void walk_id(struct codec *codec, struct block_id *id)
     codec_number(codec, &id->sequence, UINT64_MAX);
 }
 
-static void stale_packs_arguments(struct codec *codec, void *argument)
+static void packs_arguments(struct codec *codec, void *argument)
 {
-    struct stale_packs_query *query = argument;
+    struct packs_query *query = argument;
     walk_id(codec, &query->after);
+    CODEC_NUMBER(codec, query->filter, PACKS_ALL);
 }
 
-static void stale_packs_results(struct codec *codec, void *argument)
+static void packs_results(struct codec *codec, void *argument)
 {
-    struct stale_packs *page = &((struct stale_packs_query *)argument)->page;
-    codec_count(codec, &page->count, STALE_PACKS_PAGE_MAX, 2);
+    struct pack_page *page = &((struct packs_query *)argument)->page;
+    codec_count(codec, &page->count, PACK_PAGE_MAX, 2);
     for (uint32_t i = 0; i < page->count; i++)
         walk_id(codec, &page->ids[i]);
     CODEC_NUMBER(codec, page->truncated, 1);
     walk_id(codec, &page->last);
 }
 
-const struct query_type stale_packs_query = {
-    .bytes = sizeof(struct stale_packs_query),
+const struct query_type packs_query = {
+    .bytes = sizeof(struct packs_query),
     .is_scan = true,
     .is_group_local = true,
-    .run = stale_packs_run,
-    .arguments = stale_packs_arguments,
-    .results = stale_packs_results,
+    .run = packs_run,
+    .arguments = packs_arguments,
+    .results = packs_results,
 };

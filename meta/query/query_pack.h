@@ -9,8 +9,9 @@ struct pack_queue_query {
 };
 extern const struct query_type pack_queue_query;
 
-struct stale_packs_query {
+struct packs_query {
+    enum pack_filter filter;
     struct block_id after;
-    struct stale_packs page;
+    struct pack_page page;
 };
-extern const struct query_type stale_packs_query;
+extern const struct query_type packs_query;

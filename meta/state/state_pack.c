@@ -573,17 +573,17 @@ static enum err read_block_bytes(struct lane *lane, struct state *state, struct 
     return OK;
 }
 
-enum err state_stale_packs_list(struct lane *lane, struct state *state, struct block_id after,
-                                struct stale_packs *out_page)
+enum err state_packs_list(struct lane *lane, struct state *state, enum pack_filter filter,
+                          struct block_id after, struct pack_page *out_page)
 {
-    struct stale_packs page = {.last = after};
+    struct pack_page page = {.last = after};
     struct row_key from = pack_key(after);
     struct row_key prefix = row_key_table(TABLE_PACK);
     row_key_next_prefix(&from);
     AUTO(kv_iterator) packs = read_prefix(lane, state, NULL, &prefix);
     kv_iterator_seek(packs, row_key_slice(&from));
-    for (uint32_t rows = 0; kv_iterator_valid(packs) && rows < STALE_ROWS_PER_PAGE &&
-                            page.count < STALE_PACKS_PAGE_MAX;
+    for (uint32_t rows = 0;
+         kv_iterator_valid(packs) && rows < STALE_ROWS_PER_PAGE && page.count < PACK_PAGE_MAX;
          rows++) {
         uint64_t numbers[2];
         struct pack_row pack;
@@ -591,8 +591,9 @@ enum err state_stale_packs_list(struct lane *lane, struct state *state, struct b
         TRY(row_key_read_numbers(kv_iterator_key(packs), TABLE_PACK, 2, numbers));
         TRY(pack_row_decode(kv_iterator_value(packs), &pack));
         page.last = (struct block_id){.volume = numbers[0], .sequence = numbers[1]};
-        TRY(read_block_bytes(lane, state, page.last, &block_bytes));
-        if (is_stale(&pack, block_bytes))
+        if (filter == PACKS_STALE)
+            TRY(read_block_bytes(lane, state, page.last, &block_bytes));
+        if (filter == PACKS_ALL || is_stale(&pack, block_bytes))
             page.ids[page.count++] = page.last;
         kv_iterator_next(packs);
     }

@@ -26,6 +26,6 @@ enum err pack_finish(struct change *change, const struct block_ref *block);
 enum err state_pack_queue_list(struct lane *lane, struct state *state,
                                const struct pack_queue_position *after,
                                struct pack_queue_page **out_page);
-/* See meta_stale_packs_list. Never with lane NULL. */
-enum err state_stale_packs_list(struct lane *lane, struct state *state, struct block_id after,
-                                struct stale_packs *out_page);
+/* See meta_packs_list. Never with lane NULL. */
+enum err state_packs_list(struct lane *lane, struct state *state, enum pack_filter filter,
+                          struct block_id after, struct pack_page *out_page);

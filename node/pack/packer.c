@@ -18,6 +18,7 @@
 #include "storaged/audit.h"
 #include "storaged/rebalance.h"
 #include "storaged/topology.h"
+#include "storaged/weak_packs.h"
 
 #include <inttypes.h>
 
@@ -57,6 +58,7 @@ struct pack_task {
     uint64_t passed_ns; /* the end of the last pass; the next is an interval later */
     uint64_t purged_ms; /* when the last complete purge began; 0: there was none */
     uint64_t tried_request, served_request; /* of packer.purge_requests */
+    uint64_t cleared_classes;               /* weak ones in which the range has no packs */
     bool may_have_stale;                    /* the range has changed since that purge */
     bool is_purging;                        /* rewrites do not wait for the delay */
 };
@@ -399,7 +401,7 @@ static enum err run_pass(struct io *io, struct pack_task *task)
 /* --- purging --- */
 
 /* One page at a time, so that the queue stays short. ERR_BUSY: some packs must wait. */
-static enum err rewrite_stale(struct io *io, struct pack_task *task, const struct stale_packs *page)
+static enum err rewrite_packs(struct io *io, struct pack_task *task, const struct pack_page *page)
 {
     struct packer *packer = task->range.owner;
     TRY(decide(io, packer));
@@ -411,8 +413,8 @@ static enum err rewrite_stale(struct io *io, struct pack_task *task, const struc
         if (err != ERR_LIMIT)
             TRY(err);
         else
-            log_warn("pack: cannot purge deleted objects from a pack: its other objects have too "
-                     "many copies volume=%" PRIu64 " sequence=%" PRIu64,
+            log_warn("pack: cannot rewrite a pack: its objects have too many copies volume=%" PRIu64
+                     " sequence=%" PRIu64,
                      page->ids[i].volume, page->ids[i].sequence);
     }
     task->is_purging = true;
@@ -421,20 +423,32 @@ static enum err rewrite_stale(struct io *io, struct pack_task *task, const struc
     return err;
 }
 
-/* *out_complete: none of those that it found is left. */
-static enum err purge_packs(struct io *io, struct pack_task *task, bool *out_complete)
+static enum err list_packs(struct io *io, const struct pack_task *task, uint64_t weak_classes,
+                           struct block_id after, struct pack_page *out_page)
 {
-    struct packer *packer = task->range.owner;
-    struct stale_packs page = {.truncated = true};
+    const struct packer *packer = task->range.owner;
+    uint64_t group = task->range.group;
+    if (weak_classes == 0)
+        return meta_packs_list(io, packer->meta, group, PACKS_STALE, after, out_page);
+    return storage_list_weak_packs(io, packer->options.storage, weak_classes, group, after,
+                                   out_page);
+}
+
+/* Rewrite the packs in `weak_classes`, or with 0 the stale ones. *out_complete: none of those that
+ * it found is left. */
+static enum err purge_packs(struct io *io, struct pack_task *task, uint64_t weak_classes,
+                            bool *out_complete)
+{
+    struct pack_page page = {.truncated = true};
     bool is_complete = true;
     while (page.truncated) {
         struct block_id after = page.last;
-        struct stale_packs left;
-        TRY(meta_stale_packs_list(io, packer->meta, task->range.group, after, &page));
+        struct pack_page left;
+        TRY(list_packs(io, task, weak_classes, after, &page));
         if (page.count == 0)
             continue;
-        TRY(rewrite_stale(io, task, &page));
-        TRY(meta_stale_packs_list(io, packer->meta, task->range.group, after, &left));
+        TRY(rewrite_packs(io, task, &page));
+        TRY(list_packs(io, task, weak_classes, after, &left));
         for (uint32_t i = 0; i < page.count * left.count; i++)
             is_complete &= !block_id_equal(page.ids[i % page.count], left.ids[i / page.count]);
     }
@@ -453,7 +467,7 @@ static void purge_if_due(struct io *io, struct pack_task *task)
     if (task->served_request == request && (is_recent || !task->may_have_stale))
         return;
     bool is_complete = false;
-    enum err err = purge_packs(io, task, &is_complete);
+    enum err err = purge_packs(io, task, 0, &is_complete);
     task->tried_request = request;
     if (err != OK || !is_complete) {
         log_debug("pack: purge postponed range=%" PRIu64 " cause=%s", task->range.group,
@@ -465,6 +479,23 @@ static void purge_if_due(struct io *io, struct pack_task *task)
     task->may_have_stale = false;
 }
 
+/* I644. Only this task writes the range's packs, and none into a class that it knows to be weak. */
+static void move_weak_packs(struct io *io, struct pack_task *task)
+{
+    const struct packer *packer = task->range.owner;
+    uint64_t weak = storage_weak_classes(packer->options.storage);
+    task->cleared_classes &= weak;
+    if (task->cleared_classes == weak)
+        return;
+    bool is_complete = false;
+    enum err err = purge_packs(io, task, weak, &is_complete);
+    if (err == OK && is_complete)
+        task->cleared_classes = weak;
+    else
+        log_debug("pack: moving weak packs is postponed range=%" PRIu64 " cause=%s",
+                  task->range.group, err_text(err));
+}
+
 /* --- the task of a range --- */
 
 /* While nothing is due and nothing is queued, a step reads and sends nothing. */
@@ -474,6 +505,7 @@ static enum err range_step(struct io *io, struct task *task)
     struct packer *packer = own->range.owner;
     /* The agreed delay can fall at any time, but not below this host's. */
     task->pause_ms = half_delay_ms(packer->agreement.own, REFRESH_MS_MAX);
+    move_weak_packs(io, own);
     uint64_t interval_ms = half_delay_ms(packer->agreement.agreed, PASS_INTERVAL_MS_MAX);
     if (own->passed_ns != 0 && io_now_ns(io) - own->passed_ns < interval_ms * IO_NS_PER_MS &&
         own->tried_request == packer->purge_requests)
@@ -525,9 +557,9 @@ static bool may_lead_stale(struct io *io, const struct packer *packer)
         return true;
     for (uint32_t i = 0; i < directory->count; i++) {
         uint64_t group = directory->entries[i].range.group;
-        struct stale_packs page = {0};
+        struct pack_page page = {0};
         if (range_tasks_serve(packer->options.tasks, group) &&
-            (meta_stale_packs_list(io, packer->meta, group, page.last, &page) != OK ||
+            (meta_packs_list(io, packer->meta, group, PACKS_STALE, page.last, &page) != OK ||
              page.count > 0 || page.truncated))
             return true;
     }

@@ -97,6 +97,9 @@ static void plan_urgency(struct planner *planner, enum work_reason reason, unsig
         if (diagnosis.reason != reason || urgency_of(diagnosis) != urgency || diagnosis.has_job ||
             cluster->volumes[index].postponed)
             continue;
+        if (reason == WORK_PROFILE &&
+            cluster->targets[cluster->volumes[index].storage_class].may_hold_packs)
+            continue;
         struct plan_obstacle obstacle;
         enum attempt attempt = jobs_plan(planner, index, &obstacle);
         failures += attempt != ATTEMPT_STARTED;
@@ -218,14 +221,29 @@ static void add_fast_plan(struct plan *plan, const struct plan *fast)
     plan->stages[true] = fast->stages[true];
 }
 
+/* The packer moves them, but the work is not done before it has. */
+static void add_weak_packs(const struct plan_cluster *cluster, struct plan *plan)
+{
+    bool remain = false;
+    for (unsigned id = 0; id < STORAGE_CLASS_COUNT; id++)
+        remain |= cluster->targets[id].may_hold_packs;
+    if (remain && plan->remaining[WORK_PROFILE].volumes == 0)
+        plan->remaining[WORK_PROFILE].volumes = 1;
+    if (remain && cluster->has_stuck_pack && plan->obstacle.kind == OBSTACLE_NONE) {
+        plan->obstacle = (struct plan_obstacle){.kind = OBSTACLE_PACKS, .reason = WORK_PROFILE};
+        plan->blocked_reasons |= 1u << WORK_PROFILE;
+    }
+}
+
 void plan_round(const struct plan_cluster *cluster, struct plan *out_plan)
 {
     plan_tier(cluster, false, NULL, out_plan);
-    if (!cluster_has_fast_tier(cluster))
-        return;
-    AUTO_FREE struct plan *fast = mem_new(struct plan);
-    plan_tier(cluster, true, out_plan, fast);
-    add_fast_plan(out_plan, fast);
+    if (cluster_has_fast_tier(cluster)) {
+        AUTO_FREE struct plan *fast = mem_new(struct plan);
+        plan_tier(cluster, true, out_plan, fast);
+        add_fast_plan(out_plan, fast);
+    }
+    add_weak_packs(cluster, out_plan);
 }
 
 bool plan_is_finished(const struct plan *plan)

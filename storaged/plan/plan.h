@@ -70,6 +70,9 @@ struct plan_target {
     /* The data shards that the profile would have if no drive had been given up. No volume is
      * narrowed below this, so that an outage alone never costs space and two rewrites. */
     uint8_t data_shards_min;
+    /* The class tolerates less than the packs in its volumes need, so its stored blocks follow
+     * the target only when those have left (I644). */
+    bool may_hold_packs;
     bool fast;
     bool is_set;      /* an operator has set the profile, so no removal lowers its parity */
     const char *name; /* of the class, for refusals; NULL: STANDARD */
@@ -114,6 +117,7 @@ struct plan_cluster {
     /* A key range is unavailable. Sizes lack its share, so a volume with blocks but no bytes may be
      * empty. Work that waits for stability waits for the range too. */
     bool lacks_range;
+    bool has_stuck_pack;                /* one of those that a target may hold does not leave */
     enum plan_stage stages[TIER_COUNT]; /* the result of the previous round */
     uint64_t slot_bytes_min; /* positive; slots are not made smaller unless space is short */
     uint64_t seed;
@@ -129,6 +133,7 @@ enum plan_obstacle_kind {
     OBSTACLE_STRANDED, /* blocks stayed behind because re-encoding could not read them */
     OBSTACLE_HELD,
     OBSTACLE_RANGE,
+    OBSTACLE_PACKS,
     OBSTACLE_DEGRADED,  /* balancing waits for drives that are offline */
     OBSTACLE_SATURATED, /* balancing waits for a host that is saturated */
 };

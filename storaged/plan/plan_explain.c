@@ -103,6 +103,12 @@ void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TE
             "are unknown and deleted data cannot be told from live data; see shale admin ranges");
         return;
     }
+    if (obstacle->kind == OBSTACLE_PACKS) {
+        (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
+                       "cannot move packs of small objects out of a class that tolerates less than "
+                       "STANDARD; remove --pack never, resume the rebalance, or see the log");
+        return;
+    }
     if (obstacle->kind == OBSTACLE_HELD) {
         (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
                        "cannot move data: no space is freed until the recovery of the metadata is "

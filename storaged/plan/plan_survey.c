@@ -142,6 +142,8 @@ static bool should_reencode(struct planner *planner, const struct plan_volume *v
     if (!has_known_blocks(planner, volume) || volume->cannot_reencode || goal.data_shards == 0 ||
         profile_equal(now, goal))
         return false;
+    if (target->may_hold_packs && goal.parity_shards < now.parity_shards)
+        return false;
     /* Lost drives can lower the profile of new blocks. Stored blocks do not follow. */
     return (goal.parity_shards >= now.parity_shards || goal.parity_shards >= target->parity_min) &&
            (goal.data_shards >= now.data_shards || goal.data_shards >= target->data_shards_min);

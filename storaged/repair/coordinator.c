@@ -10,6 +10,7 @@
 #include "runtime/task.h"
 #include "timeouts.h"
 #include "usage.h"
+#include "weak_pack_search.h"
 #include <string.h>
 
 enum {
@@ -24,6 +25,7 @@ enum {
 struct coordinator {
     struct size_cache sizes;
     struct dispatch dispatch;
+    struct weak_pack_search weak_packs;
     struct plan plan; /* of the last round */
     struct storage_backlog backlog;
     bool has_backlog;
@@ -190,6 +192,7 @@ static enum err run_round(struct io *io, struct storage *storage, struct snapsho
         TRY(dispatch_review(io, storage, &coordinator->dispatch, snapshot, out_again));
     if (*out_again)
         return OK;
+    weak_pack_search_step(io, storage, &coordinator->weak_packs, snapshot);
     snapshot->cluster.is_stable = seconds_until_stable(io, storage) == 0;
     memcpy(snapshot->cluster.stages, coordinator->plan.stages, sizeof coordinator->plan.stages);
     snapshot->cluster.seed = random_below(&storage_reactor(io, storage)->random, UINT64_MAX);
@@ -269,6 +272,7 @@ static void resign(struct storage *storage)
     repair_show(storage);
     repair->coordinator->has_backlog = false;
     repair->coordinator->dispatch.count = 0;
+    repair->coordinator->weak_packs = (struct weak_pack_search){0};
     size_cache_deinit(&repair->coordinator->sizes);
 }
 

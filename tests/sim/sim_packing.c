@@ -135,10 +135,10 @@ static void check_queues(struct io *io, void *argument)
         check->is_empty = meta_pack_queue_list(io, meta, &start, &page) == OK && page->count == 0;
     }
     for (unsigned i = 0; check->is_empty && i < directory->count; i++) {
-        struct stale_packs stale = {0};
+        struct pack_page stale = {0};
         uint64_t group = directory->entries[i].range.group;
-        check->is_empty =
-            meta_stale_packs_list(io, meta, group, stale.last, &stale) == OK && stale.count == 0;
+        check->is_empty = meta_packs_list(io, meta, group, PACKS_STALE, stale.last, &stale) == OK &&
+                          stale.count == 0;
     }
     host_release_node(io, check->host);
 }

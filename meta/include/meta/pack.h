@@ -20,7 +20,7 @@ enum {
     PACK_MERGE_FACTOR = 4,        /* once that yields one of so many times its size */
     PACK_COMMIT_MEMBERS_MAX = 64, /* bounds the time for which one entry delays the next */
     PACK_QUEUE_PAGE_MAX = 256,
-    STALE_PACKS_PAGE_MAX = 64,
+    PACK_PAGE_MAX = 64,
 };
 
 /* One bounded step towards a complete queue of inline versions. From the first on, every write
@@ -80,16 +80,20 @@ enum err meta_pack_commit(struct io *io, struct meta_client *client,
 
 /* --- purging --- */
 
-struct stale_packs {
-    struct block_id ids[STALE_PACKS_PAGE_MAX];
+/* The stale packs include the sparse ones. The numbers are sent. */
+enum pack_filter { PACKS_STALE, PACKS_ALL };
+
+struct pack_page {
+    struct block_id ids[PACK_PAGE_MAX];
     uint32_t count;
     bool truncated; /* continue after `last`, even if none was found */
     struct block_id last;
 };
-/* Of the packs of a group that follow `after`, which is zero at first, those that are stale. That
- * includes the sparse ones. ERR_UNSUPPORTED below FEATURE_PACK_PURGE, as for the next. */
-enum err meta_stale_packs_list(struct io *io, struct meta_client *client, uint64_t group,
-                               struct block_id after, struct stale_packs *out_page);
+/* The packs of a group that follow `after`, which is zero at first, in the order of their ids.
+ * ERR_UNSUPPORTED below FEATURE_PACK_PURGE, as for the next. */
+enum err meta_packs_list(struct io *io, struct meta_client *client, uint64_t group,
+                         enum pack_filter filter, struct block_id after,
+                         struct pack_page *out_page);
 /* Treat a pack as sparse, unless it is gone or its intent is open. ERR_LIMIT: it has too many
  * members, which only copies of them can cause. */
 enum err meta_pack_retire(struct io *io, struct meta_client *client, uint64_t group,

@@ -4,7 +4,8 @@ import pytest
 from helpers.classes import classes
 from helpers.commands import admin, exit_status
 from helpers.drives import directories_of, drives_of, fast_flags
-from helpers.placement import BUCKET, assert_readable, block_of, build, start, with_bucket, write
+from helpers.packing import resume
+from helpers.placement import BUCKET, assert_readable, block_of, build, profiles, start, with_bucket, write
 from helpers.problems import assert_problems
 from helpers.wire import eventually
 
@@ -89,3 +90,40 @@ def test_a_removal_lowers_the_promise_only_with_consent(new_cluster, tmp_path):
     admin(first, "hosts", "remove", address, "--allow-lower-parity", "--wait", "--timeout", SECONDS)
     admin(first, "status", "--wait", "--timeout", SECONDS)
     assert eventually(lambda: drives_used(first, hot) == fast_ids(first), SECONDS)
+
+
+def with_packs_on_ssds(new_server, tmp_path):
+    *disks, one, two = directories_of(tmp_path, 5)
+    packing = ["--pack-delay", "1", "--pack", "always"]
+    server = with_bucket(new_server(disks, [*FLAGS, *fast_flags([one, two]), *packing]))
+    make_hot(server)
+    admin(server, "rebalance", "pause")  # or a pass can leave over too few objects for a pack
+    small = write(server, "small", count=20, size=16000)
+    resume(server)
+    assert eventually(lambda: server.metrics()["shale_packed_objects_total"] == len(small), SECONDS)
+    assert drives_used(server, small) == fast_ids(server)
+    return server, small
+
+
+@pytest.mark.full
+def test_packs_leave_a_class_before_it_loses_its_parity(new_server, tmp_path):
+    server, small = with_packs_on_ssds(new_server, tmp_path)
+    large = write(server, "large", count=1)
+    server.flags[-1] = "never"
+    admin(server.restart(), "classes", "set", "HOT", "2+0", "--allow-lower-parity")
+    admin(server, "rebalance", "wait", "--timeout", 3, status=1)
+    assert profiles(server, small) == {"1+1"}
+
+    server.flags[-1] = "always"
+    admin(server.restart(), "rebalance", "wait", "--timeout", SECONDS)
+    assert (profiles(server, small), profiles(server, large)) == ({"2+1"}, {"2+0"})
+    assert not drives_used(server, small) & fast_ids(server)
+    assert_readable(server, small | large)
+
+
+def test_packs_follow_standard_when_it_gains_parity(new_server, tmp_path):
+    server, small = with_packs_on_ssds(new_server, tmp_path)
+    admin(server, "redundancy", "set", "1+2")
+    admin(server, "rebalance", "wait", "--timeout", SECONDS)
+    assert profiles(server, small) == {"1+2"}
+    assert_readable(server, small)

@@ -7,6 +7,8 @@
 #include "meta/features.h"
 #include "meta/gateways.h"
 #include "meta/install.h"
+#include "meta/pack.h"
+#include "meta/ranges.h"
 #include "meta/recovery.h"
 #include "meta/reencode.h"
 #include "meta/removal.h"
@@ -751,6 +753,34 @@ enum err meta_usage_list(struct io *io, struct meta_client *client, const uint64
 void usage_page_free(struct usage_page *page)
 {
     assert(page == NULL);
+}
+
+/* --- one key range, without packs --- */
+
+void range_directory_free(struct range_directory *directory)
+{
+    if (directory != NULL)
+        mem_free(directory->entries);
+    mem_free(directory);
+}
+
+enum err meta_ranges_list(struct io *io, struct meta_client *client,
+                          struct range_directory **out_directory)
+{
+    (void)io, (void)client;
+    struct range_directory *directory = mem_new(struct range_directory);
+    *directory = (struct range_directory){.entries = mem_new(struct range_entry), .count = 1};
+    directory->entries[0].range.group = META_ROOT_GROUP;
+    *out_directory = directory;
+    return OK;
+}
+
+enum err meta_packs_list(struct io *io, struct meta_client *client, uint64_t group,
+                         enum pack_filter filter, struct block_id after, struct pack_page *out_page)
+{
+    (void)io, (void)client, (void)group, (void)filter;
+    *out_page = (struct pack_page){.last = after};
+    return OK;
 }
 
 /* --- settings --- */

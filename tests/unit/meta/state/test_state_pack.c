@@ -279,10 +279,10 @@ static void a_pack_lives_as_long_as_any_member_or_copy(void **state)
     assert_int_equal(rows_of(world, TABLE_PACK) + rows_of(world, TABLE_REFERRER), 0);
 }
 
-static struct stale_packs stale_packs(struct world *world)
+static struct pack_page stale_packs(struct world *world)
 {
-    struct stale_packs page = {0};
-    EXPECT_OK(meta_stale_packs_list(NULL, world->client, META_ROOT_GROUP, page.last, &page));
+    struct pack_page page = {0};
+    EXPECT_OK(meta_packs_list(NULL, world->client, META_ROOT_GROUP, PACKS_STALE, page.last, &page));
     assert_false(page.truncated);
     return page;
 }
@@ -296,7 +296,7 @@ static void a_pack_that_lost_a_member_is_stale_until_it_is_rewritten(void **stat
     copy(world, A, SLICE_LITERAL("copy"), STORAGE_CLASS_GLACIER);
     assert_int_equal(stale_packs(world).count, 0);
     erase(world, B, LATEST); /* as many bytes are live as at first */
-    struct stale_packs page = stale_packs(world);
+    struct pack_page page = stale_packs(world);
     assert_int_equal(page.count, 1);
     assert_int_equal(rows_of(world, TABLE_REPACK_QUEUE), 0);
     EXPECT_OK(meta_pack_retire(NULL, world->client, META_ROOT_GROUP, page.ids[0]));

@@ -271,6 +271,28 @@ static void a_change_of_tier_and_profile_writes_the_data_once(void **state)
     assert_int_equal(model->written[WORK_PROFILE], model->reencoded);
 }
 
+static void a_class_is_weakened_only_after_its_packs_have_left(void **state)
+{
+    (void)state;
+    for (unsigned fast = 0; fast < TIER_COUNT; fast++) {
+        AUTO(model) model = mixed_cluster(1, true);
+        set_class(model, 4, fast ? 0 : 2, fast);
+        struct plan_cluster cluster = model->cluster;
+        cluster.targets[HOT].may_hold_packs = true;
+        for (unsigned is_stuck = 0; is_stuck < 2; is_stuck++) {
+            cluster.has_stuck_pack = is_stuck;
+            plan_round(&cluster, &model->plan);
+            assert_int_equal(model->plan.job_count, 0);
+            assert_false(plan_is_finished(&model->plan));
+            assert_int_equal(model->plan.obstacle.kind, is_stuck ? OBSTACLE_PACKS : OBSTACLE_NONE);
+        }
+        assert_blocked(model, "cannot move packs");
+        model_run(model);
+        assert_at_rest_in_tiers(model);
+        assert_true(model->written[WORK_PROFILE] > 0);
+    }
+}
+
 static void an_offline_host_starts_no_rebuild_during_a_change_of_tier(void **state)
 {
     (void)state;
@@ -489,6 +511,7 @@ int main(void)
         cmocka_unit_test(growth_without_ssds_falls_short_until_it_is_accepted),
         cmocka_unit_test(a_change_of_tier_moves_the_class_and_nothing_else),
         cmocka_unit_test(a_change_of_tier_and_profile_writes_the_data_once),
+        cmocka_unit_test(a_class_is_weakened_only_after_its_packs_have_left),
         cmocka_unit_test(an_offline_host_starts_no_rebuild_during_a_change_of_tier),
         cmocka_unit_test(a_slot_without_a_spare_ssd_borrows_a_disk_and_returns),
         cmocka_unit_test(a_spare_ssd_is_preferred_to_a_disk),

@@ -298,6 +298,14 @@ static enum err place_without_superblock(const struct roster_found *found, uint3
     return OK;
 }
 
+/* A failed fast tier stops no start, so nothing here bounds how many of its drives would be
+ * replaced. The running server decides that, when it knows what their classes tolerate (I652). */
+static bool awaits_classes(const struct roster_known *known, const struct roster_found *found,
+                           const struct roster *roster)
+{
+    return known->entry.fast && found->fast && !roster->terms.accepts_loss;
+}
+
 static void place_empty(const struct roster_found *found, uint32_t index, struct roster *roster)
 {
     struct roster_known *known = known_at(roster, found->directory);
@@ -309,7 +317,7 @@ static void place_empty(const struct roster_found *found, uint32_t index, struct
         known->state = ROSTER_NOT_MOUNTED;
     else if (known->entry.mount_counter == 0)
         known->state = ROSTER_NEVER_MADE;
-    else if (found->exists)
+    else if (found->exists && !awaits_classes(known, found, roster))
         known->state = ROSTER_LOST;
     if (known->state != ROSTER_LOST && known->state != ROSTER_NEVER_MADE)
         roster->actions[index] = ROSTER_LEAVE;

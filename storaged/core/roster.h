@@ -5,7 +5,8 @@
  * new node), when it is where a drive of the node was (that drive was emptied: declared lost), or
  * when no known drive was there (a drive is added). What is missing or lost beyond the parity that
  * the node promised is for the operator to decide, unless the cluster tolerates the failure of the
- * whole host. A lost drive that is given again returns. */
+ * whole host. An emptied fast drive is left to the running server. A lost drive that is given again
+ * returns. */
 #pragma once
 #include "superblock.h"
 

@@ -1,13 +1,17 @@
 /* Drives that fail, return or are replaced while the server runs. See drives.h. */
 #include "drives.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "drive.h"
 #include "drives_table.h"
 #include "drives_watch.h"
 #include "runtime/deadline.h"
+#include "storaged/profiles.h"
+#include "storaged/topology.h"
 #include "storaged/write_state.h"
+#include "volumes.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -208,6 +212,56 @@ static bool claim_opening(struct io *io, struct storage *storage, const struct r
     return false;
 }
 
+/* A drive that was given up counts until its shards are elsewhere. */
+static bool is_wanting(const struct storage *storage, const struct drive_id *id, bool is_given_up)
+{
+    return !target_is_ok(targets_find(storage, id)) &&
+           (!is_given_up || volumes_slots_on(storage, id) > 0);
+}
+
+/* The fast classes, and those that have yet to leave the drive. */
+static uint64_t classes_on(const struct storage *storage, const struct drive_id *drive)
+{
+    uint64_t classes = storage_fast_classes(storage);
+    AUTO(volume_list) all = volumes_list(storage, VOLUMES_ALL);
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct volume *volume = &all->entries[i]->volume;
+        for (unsigned slot = 0; slot < volume_slots(all->entries[i]); slot++) {
+            if (volume->state != VOLUME_RETIRED && drive_id_equal(&volume->slots[slot], drive))
+                classes |= UINT64_C(1) << volume->storage_class;
+        }
+    }
+    return classes;
+}
+
+/* I652: an empty directory may be a mount point whose file system comes late, and will then hide
+ * whatever was written there. So it replaces a fast drive only if the classes could do without all
+ * fast drives that are absent now. */
+static bool tolerates_absent_fast_drives(const struct storage *storage,
+                                         const struct drive_id *drive)
+{
+    uint32_t here = 0;
+    uint32_t elsewhere = 0;
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        const struct known_drive *known = &storage->known[i];
+        here +=
+            known->entry.fast && is_wanting(storage, &known->entry.id, known->state == ROSTER_LOST);
+    }
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        const struct target *target = storage->targets[i];
+        elsewhere +=
+            target->host != 0 && target->fast && is_wanting(storage, &target->id, target->lost);
+    }
+    for (uint64_t rest = classes_on(storage, drive); rest != 0; rest &= rest - 1) {
+        struct storage_policy policy =
+            storage_class_policy(storage, (uint8_t)__builtin_ctzll(rest));
+        uint32_t parity = MAX(policy.profile.parity_shards, policy.parity_floor);
+        if (here + elsewhere > parity && (elsewhere > 0 || policy.host_failures == 0))
+            return false;
+    }
+    return true;
+}
+
 /* True: the set changed. */
 static bool look_again(struct io *io, struct storage *storage, uint32_t index)
 {
@@ -227,6 +281,15 @@ static bool look_again(struct io *io, struct storage *storage, uint32_t index)
         if (known->state != ROSTER_NOT_MOUNTED)
             log_error("storage: the file system of a drive is not mounted directory=%s",
                       known->entry.path);
+        known->state = ROSTER_NOT_MOUNTED;
+    } else if (empty && known->entry.fast &&
+               !tolerates_absent_fast_drives(storage, &known->entry.id)) {
+        if (known->state != ROSTER_NOT_MOUNTED)
+            log_error(
+                "storage: cannot format the empty directory of a fast drive: more fast drives "
+                "are absent than their classes tolerate; mount them, or if this is a "
+                "replacement, run `shale admin drives add --fast` directory=%s",
+                known->entry.path);
         known->state = ROSTER_NOT_MOUNTED;
     } else if (empty) {
         changed = drives_replace(io, storage, index) == OK;

@@ -110,6 +110,32 @@ def test_an_empty_replacement_keeps_the_tier_of_its_path(new_server, tmp_path):
         assert not list(replaced.iterdir())
 
 
+def test_bare_mount_points_beyond_the_parity_are_not_formatted(new_server, tmp_path):
+    disk, other, *ssds = directories_of(tmp_path, 4)
+    server = store(new_server([disk, other], flags_for(ssds)).start())
+    server.stop()
+    for ssd in ssds:
+        ssd.rename(f"{ssd}-unmounted")
+        ssd.mkdir()
+    s3 = server.start().client()
+    assert eventually(lambda: server.log().count("cannot format the empty directory") == 2, SECONDS)
+    s3.put_object(Bucket="data", Key="early", Body=BODY, StorageClass="HOT")
+    assert exit_status(server) == 1
+    assert [list(ssd.iterdir()) for ssd in ssds] == [[], []]
+    server.stop()
+    for ssd in ssds:
+        os.rename(f"{ssd}-unmounted", ssd)
+    assert read(server.start().client(), "data", "early") == BODY
+    assert_tiers(server, ssds)
+
+    server.stop()
+    for ssd in ssds:
+        empty(ssd)
+    admin(server.start(), "drives", "add", "--fast", *ssds)
+    server.client().put_object(Bucket="data", Key="replaced", Body=BODY, StorageClass="HOT")
+    assert places_of(server, "replaced") == set(map(str, ssds))
+
+
 def test_fast_drives_are_added_and_replaced_while_the_server_runs(new_server, tmp_path):
     disk, one, two = directories_of(tmp_path, 3)
     server = new_server([disk], FLAGS).start()

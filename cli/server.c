@@ -37,6 +37,7 @@
 #include "spare_memory.h"
 #include "startup_import.h"
 #include "startup_plans.h"
+#include "storaged/add_drive.h"
 #include "version.h"
 #include "waiting_listener.h"
 #include "website_listener.h"
@@ -430,7 +431,7 @@ struct drive_list {
     uint64_t fast; /* a bit for each */
 };
 
-/* Those that were added since the process began, and then those of the command line. */
+/* Those that `shale admin drives add` has added, and then those of the command line. */
 static struct drive_list list_drives(const struct server *server)
 {
     const struct server_options *options = server->options;
@@ -525,6 +526,8 @@ static enum err run_node(struct io *io, struct server *server, const struct http
     enum err started = node_start(io, &node_options, &node);
     end_by_signal(server, SIG_BLOCK);
     TRY(started);
+    (void)storage_forget_added(io, node_storage(node), options->directories,
+                               options_drive_count(options)); /* or the next start does */
     admin_report_serve(node, &server->report);
     server->admin.node = node;
     server->admin.releases_node = false;
@@ -584,6 +587,9 @@ static void server_fiber(struct io *io, void *argument)
     if (err == OK)
         err = http_server_start(io, &options, &server->admin_listener);
     if (err == OK) {
+        server->drives.added_count = storage_list_added(io, server->options->directories,
+                                                        options_drive_count(server->options),
+                                                        server->drives.added, &server->drives.fast);
         do {
             server->restarts = false;
             server->restart_requested = false;

@@ -180,7 +180,7 @@ static int print_added_drive(const json_t *answer, FILE *out)
           out);
     if (json_is_true(json_object_get(answer, "new_directory")))
         fprintf(out,
-                "add it to the server's command line%s, or it will be missing at the next start\n",
+                "add it to the server's command line%s too, so that the settings list all drives\n",
                 json_is_true(json_object_get(answer, "fast")) ? " with --fast-drive" : "");
     return 0;
 }

@@ -1,6 +1,7 @@
 /* See roster.h. */
 #include "roster.h"
 
+#include "base/drive_path.h"
 #include "meta/features.h"
 #include <assert.h>
 #include <stdarg.h>
@@ -191,6 +192,40 @@ bool roster_is_outdated(const struct roster_found *found, uint32_t count, uint32
     const struct superblock *superblock = found[index].superblock;
     return is_shale(&found[index]) &&
            superblock->mount_counter < counter_recorded(found, count, &superblock->drive);
+}
+
+static bool is_same_place(const char *a, const char *b)
+{
+    AUTO_STRING first = drive_path_data_directory(a);
+    AUTO_STRING second = drive_path_data_directory(b);
+    return roster_same_path(first, second);
+}
+
+static bool holds(const struct roster_found *found, const struct superblock_drive *entry)
+{
+    return is_shale(found) && drive_id_equal(&found->superblock->drive, &entry->id);
+}
+
+uint32_t roster_list_added(const struct roster_found *found, uint32_t count,
+                           const struct superblock_drive *out_entries[STORAGE_DRIVES_MAX])
+{
+    const struct superblock *table = newest_table(found, count);
+    uint32_t added = 0;
+    bool is_in_place = false;
+    for (uint32_t i = 0; table != NULL && i < table->drive_count; i++) {
+        const struct superblock_drive *entry = &table->drives[i];
+        bool is_given = false;
+        for (uint32_t j = 0; j < count; j++) {
+            bool is_there = is_same_place(found[j].directory, entry->path);
+            is_given |= is_there || holds(&found[j], entry);
+            is_in_place |= is_there;
+        }
+        if (entry->added && !entry->lost && !entry->vacated && !is_given &&
+            count + added < STORAGE_DRIVES_MAX)
+            out_entries[added++] = entry;
+    }
+    /* If all drives have moved, they may be copies, and the paths those of the originals. */
+    return is_in_place ? added : 0;
 }
 
 static void take_table(const struct superblock *newest, struct roster *roster)

@@ -89,6 +89,10 @@ bool roster_bears_absent(struct roster *roster);
  * ERR_NOT_FOUND: there is no drive. */
 enum err roster_identify(const struct roster_found *found, uint32_t count,
                          struct roster *out_roster);
+/* The added drives that a start with these directories would lack, and still needs. Returns their
+ * number; the entries point into a superblock of `found`. */
+uint32_t roster_list_added(const struct roster_found *found, uint32_t count,
+                           const struct superblock_drive *out_entries[STORAGE_DRIVES_MAX]);
 /* What a drive's table says about the drive itself. Its counter is 0 until the first use. */
 struct superblock_drive roster_own_entry(const struct superblock *superblock);
 /* Whether the drive's mount point is bare, so that `found` is whatever the mount used to hide. */

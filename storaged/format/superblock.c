@@ -21,6 +21,7 @@ enum {
     FLAG_METADATA = 8,
     FLAG_DRAINING = 16,
     FLAG_FAST = 32,
+    FLAG_ADDED = 64,
 };
 
 struct superblock_layout {
@@ -94,7 +95,8 @@ void superblock_encode(const struct superblock *superblock, uint8_t *out)
             .flags = (drive->was_mount_point ? FLAG_MOUNT_POINT : 0u) |
                      (drive->lost ? FLAG_LOST : 0u) | (drive->vacated ? FLAG_VACATED : 0u) |
                      (drive->for_metadata ? FLAG_METADATA : 0u) |
-                     (drive->draining ? FLAG_DRAINING : 0u) | (drive->fast ? FLAG_FAST : 0u),
+                     (drive->draining ? FLAG_DRAINING : 0u) | (drive->fast ? FLAG_FAST : 0u) |
+                     (drive->added ? FLAG_ADDED : 0u),
             .mount_counter = drive->mount_counter,
             .path_bytes = (uint32_t)strnlen(drive->path, IO_PATH_BYTES_MAX - 1),
         };
@@ -156,6 +158,7 @@ static enum err unpack(const struct superblock_layout *layout, const uint8_t *co
         out->drives[i].for_metadata = (entry.flags & FLAG_METADATA) != 0;
         out->drives[i].draining = (entry.flags & FLAG_DRAINING) != 0;
         out->drives[i].fast = (entry.flags & FLAG_FAST) != 0;
+        out->drives[i].added = (entry.flags & FLAG_ADDED) != 0;
         out->drives[i].mount_counter = entry.mount_counter;
         memcpy(out->drives[i].path, entry.path, entry.path_bytes);
     }

@@ -28,6 +28,7 @@ struct superblock_drive {
     bool for_metadata;            /* a metadata drive, which holds no shards */
     bool draining;                /* of such a drive: its last known standing */
     bool fast;                    /* of the fast tier */
+    bool added;                   /* at run time; no start has been given its path since */
     uint64_t mount_counter;       /* at least so high is its own: else it is an older copy */
     char path[IO_PATH_BYTES_MAX]; /* where it was seen last */
 };

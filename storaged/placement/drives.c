@@ -159,10 +159,16 @@ static void make_room(struct storage *storage)
 struct known_drive *drives_add_known(struct io *io, struct storage *storage, const char *directory,
                                      bool for_metadata, bool fast)
 {
+    bool added = false; /* a replacement is remembered like the drive that had its path */
+    for (uint32_t i = 0; i < storage->known_count; i++)
+        added |= storage->known[i].entry.added &&
+                 roster_same_path(storage->known[i].entry.path, directory);
     make_room(storage);
     struct known_drive *known = &storage->known[storage->known_count++];
-    *known = (struct known_drive){
-        .entry = {.for_metadata = for_metadata, .fast = fast}, .state = ROSTER_HERE, .fresh = true};
+    *known =
+        (struct known_drive){.entry = {.for_metadata = for_metadata, .fast = fast, .added = added},
+                             .state = ROSTER_HERE,
+                             .fresh = true};
     io_random(io, &known->entry.id, sizeof known->entry.id);
     set_place(io, &known->entry, directory);
     return known;
@@ -186,6 +192,7 @@ static void fill_table(const struct storage *storage, struct superblock *table)
     for (uint32_t i = 0; i < storage->known_count; i++) {
         table->drives[i] = storage->known[i].entry;
         table->drives[i].lost = storage->known[i].state == ROSTER_LOST;
+        table->drives[i].added &= level_has(storage->format_version, FEATURE_ADDED_DRIVES);
     }
 }
 

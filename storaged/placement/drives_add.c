@@ -121,8 +121,9 @@ static enum err check_label(const struct adding *adding)
     return OK;
 }
 
-/* From now on the path is watched like those of the start. */
-static void adopt_path(const struct adding *adding)
+/* From now on the path is watched like those of the start. `known` is the entry that has it, or
+ * that passes it on to a replacement; the caller writes the tables. */
+static void adopt_path(const struct adding *adding, struct known_drive *known)
 {
     struct storage *storage = adding->storage;
     if (drives_is_given(storage, adding->result->path))
@@ -130,7 +131,7 @@ static void adopt_path(const struct adding *adding)
     storage->options.fast_drives |= (uint64_t)adding->fast << storage->options.directory_count;
     storage->directories[storage->options.directory_count++] =
         mem_format("%s", adding->result->path);
-    adding->result->is_new_path = true;
+    adding->result->is_new_path = known->entry.added = true;
 }
 
 static enum err check_table_room(const struct adding *adding)
@@ -177,7 +178,7 @@ static enum err format(struct io *io, const struct adding *adding)
         return refuse(adding, "its file system is smaller than 1 GiB; use a larger one");
     adding->result->outcome = DRIVE_FORMATTED;
     if (adding->occupant != NULL) {
-        adopt_path(adding);
+        adopt_path(adding, adding->occupant);
         return drives_replace(io, storage, occupant_index(adding));
     }
     TRY(check_table_room(adding));
@@ -191,7 +192,7 @@ static enum err format(struct io *io, const struct adding *adding)
         return err;
     }
     log_info("storage: new drive directory=%s", path);
-    adopt_path(adding);
+    adopt_path(adding, known);
     return drives_open_new(io, storage, known);
 }
 
@@ -234,15 +235,17 @@ static enum err reopen(struct io *io, const struct adding *adding)
     if (verdict == RETURN_JOINS && (known == NULL || known->state == ROSTER_LOST))
         TRY(check_table_room(adding));
     adding->result->outcome = DRIVE_REOPENED;
-    adopt_path(adding);
-    if (verdict == RETURN_DISPLACES)
+    if (verdict == RETURN_DISPLACES) {
+        adopt_path(adding, adding->occupant);
         return drives_take_back(io, storage, occupant_index(adding), superblock);
+    }
     if (known == NULL) {
         known = drives_add_known(io, storage, path, false, adding->fast);
         known->entry.id = superblock->drive;
         known->entry.mount_counter = superblock->mount_counter;
         known->fresh = false;
     }
+    adopt_path(adding, known);
     known->state = ROSTER_UNREADABLE;
     known->told_lost = false;
     memcpy(known->entry.path, path, sizeof known->entry.path);
@@ -341,5 +344,50 @@ enum err storage_add_drive(struct io *io, struct storage *storage, const char *d
     if (err == OK)
         err = check_accepted(&adding);
     fiber_group_leave(io, &storage->background);
+    return err;
+}
+
+/* --- later starts --- */
+
+uint32_t storage_list_added(struct io *io, const char *const *directories, uint32_t count,
+                            char *out_paths[STORAGE_DRIVES_MAX], uint64_t *out_fast)
+{
+    struct roster_found found[STORAGE_DRIVES_MAX] = {0};
+    const struct superblock_drive *entries[STORAGE_DRIVES_MAX];
+    assert(count <= STORAGE_DRIVES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        io_isolate(io, directories[i]);
+        drives_look(io, directories[i], &found[i]);
+    }
+    uint32_t added = roster_list_added(found, count, entries);
+    *out_fast = 0;
+    for (uint32_t i = 0; i < added; i++) {
+        log_info("storage: using a drive that was added at run time directory=%s",
+                 entries[i]->path);
+        out_paths[i] = mem_format("%s", entries[i]->path);
+        *out_fast |= (uint64_t)entries[i]->fast << i;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        drives_free_found(&found[i]);
+    return added;
+}
+
+enum err storage_forget_added(struct io *io, struct storage *storage,
+                              const char *const *directories, uint32_t count)
+{
+    assert(io == storage->home);
+    bool changes = false;
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        struct superblock_drive *entry = &storage->known[i].entry;
+        for (uint32_t j = 0; entry->added && j < count; j++) {
+            entry->added = !roster_same_path(entry->path, directories[j]);
+            changes |= !entry->added;
+        }
+    }
+    if (!changes)
+        return OK;
+    TRY(fiber_mutex_lock(io, &storage->membership));
+    enum err err = drives_write_tables(io, storage);
+    fiber_mutex_unlock(io, &storage->membership);
     return err;
 }

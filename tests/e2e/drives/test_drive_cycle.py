@@ -8,7 +8,7 @@ import pathlib
 import pytest
 from helpers.admin_api import admin
 from helpers.disk_space import leave_free
-from helpers.drives import await_state, directories_of, drives_of, wait_until_whole
+from helpers.drives import await_state, directories_of, drives_of, empty, wait_until_whole
 from helpers.ledger import Crowd
 from helpers.wire import eventually, live_files, request
 
@@ -104,6 +104,38 @@ def test_an_added_drive_takes_data_and_stays(new_server, tmp_path, folder):
     server.kill9()
     server.directories = [old[1], new]
     assert request(server.start(), "GET", "bucket", "second").body == BODY
+
+
+def test_an_added_drive_is_remembered_until_the_settings_name_it(new_server, tmp_path):
+    first, new, ssd = directories_of(tmp_path, 3)
+    server = begin(new_server([first]))
+    admin(server, "drives", "add", new)
+    admin(server, "drives", "add", "--fast", ssd)
+    assert eventually(lambda: put(server, "second") == 200 and drives_of(server)[new]["records"], 60)
+    server.kill9()
+    empty(ssd)  # its replacement is remembered too
+    await_state(server.start(), ssd, "ok")
+    server.stop()
+    states = {path: (drive["state"], drive["fast"]) for path, drive in drives_of(server.start()).items()}
+    assert states == {first: ("ok", False), new: ("ok", False), ssd: ("ok", True)}
+
+    server.stop()
+    moved = ssd.rename(tmp_path / "moved")
+    flags, server.flags = server.flags, [*server.flags, f"--fast-drive={moved}"]
+    assert set(drives_of(server.start())) == {first, new, moved}
+    assert not ssd.exists()
+    server.flags = flags
+    assert drives_of(server.restart())[moved]["state"] == "missing"
+
+
+@pytest.mark.full
+def test_an_added_drive_is_forgotten_once_it_is_drained(new_server, tmp_path):
+    first, ssd = directories_of(tmp_path, 2)
+    server = begin(new_server([first]))
+    admin(server, "drives", "add", "--fast", ssd)
+    admin(server.restart(), "drives", "drain", ssd, "--wait")
+    server.restart()
+    assert eventually(lambda: set(drives_of(server)) == {first}, 90)
 
 
 def test_a_range_of_drives_is_added_up_to_the_first_refusal(new_server, tmp_path):

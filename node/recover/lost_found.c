@@ -27,6 +27,7 @@ enum {
     PENDING_MS = 250,
     IDLE_MS = 1000,
     PATHS_BYTES_MAX = 16 << 20,
+    DISCARD_PASSES_MAX = 3,
 };
 #define RETRY_NS (15 * IO_NS_PER_S)     /* of postponed copies, and of the look for late replicas */
 #define SET_ASIDE_NS (30 * IO_NS_PER_S) /* the wait for replaced key ranges to be set aside */
@@ -265,15 +266,36 @@ static enum err discard(struct io *io, struct node *node, const struct bucket *b
 }
 
 /* A catalog merge can bring an earlier bucket back under another name. */
-enum err lost_found_discard(struct io *io, struct node *node, uint64_t *out_locked)
+static enum err discard_buckets(struct io *io, struct node *node, uint64_t *out_locked)
 {
     *out_locked = 0;
     AUTO_VALUE(bucket_iterator) buckets = {.client = node_meta_client(node)};
     while (bucket_iterator_next(io, &buckets)) {
-        if (bucket_is_lost_found(buckets.bucket))
-            TRY(discard(io, node, buckets.bucket, out_locked));
+        if (!bucket_is_lost_found(buckets.bucket))
+            continue;
+        enum err err = discard(io, node, buckets.bucket, out_locked);
+        if (err != ERR_NOT_FOUND) /* an ending search has deleted it */
+            TRY(err);
     }
-    TRY(buckets.err);
+    return buckets.err;
+}
+
+enum err lost_found_discard(struct io *io, struct node *node, uint64_t *out_locked)
+{
+    struct meta_client *meta = node_meta_client(node);
+    *out_locked = 0;
+    TRY(refuse_during_hold(io, meta));
+    /* Full drives may take the announcement only after the deletions. */
+    enum err announced = rescue_announce_discard(io, meta);
+    if (announced != ERR_NO_SPACE)
+        TRY(announced);
+    /* Each host may still commit the copy that it was making. */
+    enum err err = ERR_NOT_EMPTY;
+    for (unsigned pass = 0; err == ERR_NOT_EMPTY && pass < DISCARD_PASSES_MAX; pass++)
+        err = discard_buckets(io, node, out_locked);
+    TRY(err);
+    if (announced != OK)
+        TRY(rescue_announce_discard(io, meta));
     return *out_locked > 0 ? ERR_LOCKED : OK;
 }
 
@@ -285,6 +307,9 @@ struct lost_found_task {
     uint64_t idle_until_ns;      /* unless there is a hold */
     uint64_t set_aside_until_ns; /* 0: not waiting */
     uint64_t replicas_retry_ns, records_retry_ns;
+    /* The hash of the unmarked replicas, and the latest discard when they were found or a hold was
+     * last seen. A later one ends their search, also if that is only due or postponed. */
+    uint64_t sources, discard_id;
 };
 
 struct replicas {
@@ -337,6 +362,7 @@ static enum err search(struct io *io, struct lost_found_task *task, const struct
     struct search_report report = progress->wanted;
     TRY(rescue_check_ranges(io, node_meta_client(task->node)));
     TRY(rescue_new(io, task->node, &rescue));
+    rescue->discard_id = task->discard_id;
     uint64_t begun_ns = io_now_ns(io);
     TRY(replicas != NULL ? rescue_replicas(io, rescue, task->kv, &replicas->paths)
                          : rescue_records(io, rescue));
@@ -364,6 +390,8 @@ static enum err step_during_hold(struct io *io, struct lost_found_task *task)
     struct progress progress;
     AUTO(range_directory) directory = NULL;
     AUTO_VALUE(replicas) replicas = {0};
+    uint64_t discard_id = 0;
+    TRY(rescue_read_discard(io, node_meta_client(node), &discard_id)); /* before the hold */
     TRY(read_own_progress(io, node, &progress));
     if (!progress.holds || progress.is_merging)
         return progress.holds ? ERR_BUSY : OK;
@@ -372,6 +400,8 @@ static enum err step_during_hold(struct io *io, struct lost_found_task *task)
         TRY(rescue_check_ranges(io, node_meta_client(node)));
     TRY(meta_ranges_list(io, node_meta_client(node), &directory));
     TRY(list_replicas(io, node, directory, &replicas));
+    task->sources = replicas.hash;
+    task->discard_id = discard_id;
     if (!replicas.is_partial || task->set_aside_until_ns == 0)
         task->set_aside_until_ns = replicas.is_partial ? io_now_ns(io) + SET_ASIDE_NS : 0;
     if (io_now_ns(io) < task->set_aside_until_ns)
@@ -400,6 +430,9 @@ static enum err step_after_hold(struct io *io, struct lost_found_task *task)
     TRY(list_replicas(io, task->node, NULL, &replicas));
     if (replicas.paths.bytes == 0)
         return OK;
+    if (replicas.hash != task->sources)
+        TRY(rescue_read_discard(io, node_meta_client(task->node), &task->discard_id));
+    task->sources = replicas.hash;
     TRY(read_own_progress(io, task->node, &progress));
     if (progress.holds || progress.records.recovery == 0) /* or an earlier release recovered */
         return OK;

@@ -9,6 +9,8 @@
 #include "gateway/bucket_setting.h"
 #include "meta/chunks.h"
 #include "meta/lost_found_bucket.h"
+#include "meta/recovery.h"
+#include "meta/settings.h"
 #include "meta/storage_class.h"
 #include "range_survey.h"
 #include "s3/checksum.h"
@@ -116,6 +118,48 @@ static enum err prepare_bucket(struct io *io, struct rescue *rescue)
                     "</Rule></OwnershipControls>"));
     rescue->is_configured = true;
     return OK;
+}
+
+/* --- discards --- */
+
+enum { DISCARD_ROW = 2 }; /* of SETTING_LOST_FOUND; no node has this id (rpc/gateway_id.h) */
+
+enum err rescue_announce_discard(struct io *io, struct meta_client *meta)
+{
+    uint8_t id[sizeof(uint64_t)];
+    io_random(io, id, sizeof id);
+    return meta_setting_put(io, meta, SETTING_LOST_FOUND, DISCARD_ROW, NULL,
+                            slice_of(id, sizeof id));
+}
+
+enum err rescue_read_discard(struct io *io, struct meta_client *meta, uint64_t *out_id)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    enum err err = meta_setting_find(io, meta, SETTING_LOST_FOUND, DISCARD_ROW, &value);
+    if (err != ERR_NOT_FOUND)
+        TRY(err);
+    *out_id = value.bytes == sizeof *out_id ? load_u64(bytes_slice(&value).data) : 0;
+    return OK;
+}
+
+/* A discard that has raced with a new recovery does not end the search of that recovery. */
+static enum err look_for_discard(struct io *io, struct rescue *rescue)
+{
+    uint64_t id = 0;
+    struct meta_recovery record;
+    TRY(rescue_read_discard(io, rescue->meta, &id));
+    if (id == rescue->discard_id)
+        return OK;
+    TRY(meta_recovery_find(io, rescue->meta, &record));
+    rescue->discard_id = id;
+    rescue->is_discarded |= !record.holds;
+    rescue->is_configured = false;
+    return rescue_find_bucket(io, rescue->meta, &rescue->bucket);
+}
+
+static bool is_unwanted(struct io *io, const struct rescue *rescue, const struct find *find)
+{
+    return rescue->is_discarded && !object_lock_holds(&find->object->lock, io_wall_ms(io));
 }
 
 /* --- finds and their keys --- */
@@ -572,14 +616,42 @@ static enum err try_copy(struct io *io, struct rescue *rescue, const struct find
     return err == ERR_PRECONDITION ? OK : err; /* the key exists by now */
 }
 
+static enum err delete_copy(struct io *io, const struct rescue *rescue, const char *key)
+{
+    enum err err = meta_version_delete(io, rescue->meta, rescue->bucket.id, slice_of_text(key),
+                                       &(struct version_ref){.choice = VERSION_NULL},
+                                       &(struct write_conditions){0}, &(struct version_deleted){0});
+    return err == ERR_LOCKED ? OK : err; /* root has locked it */
+}
+
+/* The discard may have passed the key, or deleted the bucket before this copy created it again. */
+static enum err undo_copy(struct io *io, const struct rescue *rescue, const struct find *find)
+{
+    if (rescue->bucket.id == 0)
+        return OK;
+    AUTO_STRING key = key_of(find, find->class_name);
+    enum err err = delete_copy(io, rescue, key);
+    if (err == OK)
+        err = meta_bucket_delete(io, rescue->meta, slice_of_text(rescue->bucket.name));
+    return err == ERR_NOT_FOUND || err == ERR_NOT_EMPTY ? OK : err;
+}
+
 enum err rescue_copy(struct io *io, struct rescue *rescue, const struct find *find)
 {
+    TRY(look_for_discard(io, rescue));
+    if (is_unwanted(io, rescue, find))
+        return OK;
     enum err err = try_copy(io, rescue, find);
     for (unsigned i = 1; i < COPY_TRIES && (meta_err_passes(err) || err == ERR_STALE_EPOCH); i++) {
         TRY(io_sleep_ms(io, RETRY_MS));
         err = try_copy(io, rescue, find);
     }
-    if (err == ERR_CANCELED || err == ERR_CORRUPT)
+    if (err == ERR_CANCELED)
+        return err;
+    TRY(look_for_discard(io, rescue));
+    if (is_unwanted(io, rescue, find))
+        return undo_copy(io, rescue, find);
+    if (err == ERR_CORRUPT)
         return err;
     rescue->cannot_write_blocks |= err == ERR_FENCED; /* each attempt would wait for drives */
     if (err != OK)
@@ -588,8 +660,5 @@ enum err rescue_copy(struct io *io, struct rescue *rescue, const struct find *fi
         layout_is_small(find->object->layout))
         return OK;
     AUTO_STRING outdated = stem_of(find, FIND_UNVERIFIED);
-    err = meta_version_delete(io, rescue->meta, rescue->bucket.id, slice_of_text(outdated),
-                              &(struct version_ref){.choice = VERSION_NULL},
-                              &(struct write_conditions){0}, &(struct version_deleted){0});
-    return err == ERR_LOCKED ? OK : err; /* root has locked it */
+    return delete_copy(io, rescue, outdated);
 }

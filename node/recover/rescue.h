@@ -19,7 +19,9 @@ struct rescue {
     struct bucket bucket; /* id 0: it does not exist yet */
     bool is_configured;   /* the bucket, by this search */
     bool cannot_write_blocks;
-    uint64_t rested_ns; /* when it last yielded to the clients */
+    uint64_t discard_id; /* the latest when its sources were found; see rescue_read_discard */
+    bool is_discarded;   /* a later discard has ended it, except for locked versions (I139) */
+    uint64_t rested_ns;  /* when it last yielded to the clients */
     uint64_t failed;
     uint64_t postponed;                     /* those of `failed` that are worth another attempt */
     uint64_t failures[RESCUE_FAILURES_MAX]; /* the first ids, so that each counts once */
@@ -32,6 +34,10 @@ DEFINE_AUTO(rescue, rescue_free)
 
 /* The id is 0 if there is no lost-and-found bucket. */
 enum err rescue_find_bucket(struct io *io, struct meta_client *meta, struct bucket *out_bucket);
+/* Draw a new discard id, which ends the searches of all hosts that have an earlier one. */
+enum err rescue_announce_discard(struct io *io, struct meta_client *meta);
+/* The random id of the latest discard; 0 if there was none. */
+enum err rescue_read_discard(struct io *io, struct meta_client *meta, uint64_t *out_id);
 /* ERR_BUSY: a key range is unavailable. */
 enum err rescue_check_ranges(struct io *io, struct meta_client *meta);
 
@@ -70,8 +76,8 @@ enum err rescue_merge_lock(struct io *io, struct rescue *rescue, const struct fi
 /* Point the extents of a complete version at the same bytes in the bucket, which an earlier search
  * has copied from the records. ERR_NOT_FOUND. */
 enum err rescue_use_earlier_copy(struct io *io, struct rescue *rescue, struct find *find);
-/* Copy a find that the bucket lacks. One that cannot be written is counted, which is no error.
- * ERR_CORRUPT: it cannot be read. */
+/* Copy a find that the bucket lacks, unless a discard has given it up. One that cannot be written
+ * is counted, which is no error. ERR_CORRUPT: it cannot be read. */
 enum err rescue_copy(struct io *io, struct rescue *rescue, const struct find *find);
 /* Count a find as not rescued. False: it was counted before. */
 bool rescue_give_up(struct rescue *rescue, const struct find *find, const char *cause);

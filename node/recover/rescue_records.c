@@ -357,8 +357,8 @@ static enum err offer_writes(struct io *io, const struct search *search)
 {
     const struct candidates *all = &search->all;
     struct write write;
-    for (uint32_t at = 0;
-         at < all->count && candidates_next_write(all, all->blocks[at].key, &at, &write);)
+    for (uint32_t at = 0; !search->rescue->is_discarded && at < all->count &&
+                          candidates_next_write(all, all->blocks[at].key, &at, &write);)
         TRY(offer_write(io, search, &write));
     return OK;
 }
@@ -397,7 +397,7 @@ static enum err search_share(struct io *io, struct rescue *rescue, uint32_t shar
 /* A share that does not fit into memory is halved, and so are all later ones. */
 enum err rescue_records(struct io *io, struct rescue *rescue)
 {
-    for (uint32_t share = 0, bits = 0; share < 1u << bits;) {
+    for (uint32_t share = 0, bits = 0; share < 1u << bits && !rescue->is_discarded;) {
         enum err err = search_share(io, rescue, share, bits);
         if (err == ERR_LIMIT && bits < SHARE_BITS_MAX) {
             bits++;

@@ -180,7 +180,8 @@ static enum err search_bucket(struct io *io, struct search *search, uint64_t buc
             const struct list_entry *entry = &page->entries[i];
             struct key_position at = {bucket_id, entry->key};
             bool lost = false;
-            if (!entry->is_marker)
+            if (!entry->is_marker &&
+                (!search->rescue->is_discarded || object_lock_holds(&entry->lock, io_wall_ms(io))))
                 TRY(is_lost(io, search, at, entry, &lost));
             if (lost)
                 TRY(search_version(io, search, name, at, entry->stamp));

@@ -324,17 +324,21 @@ static enum err leave_little_room(struct io *io, struct host *host, void *argume
     return OK;
 }
 
-/* A replica of a key range turns no hold on. */
-static void a_late_replica_is_searched_again_once_there_is_room(struct world *world)
+/* Only the first host, which stays stopped, has /bucket/x and `more` objects after it. Its replica
+ * is of a key range, and so turns no hold on. */
+static void lose_range_and_accept(struct world *world, unsigned more)
 {
     struct host *first = &world->hosts[0];
     struct host *last = &world->hosts[2];
-    struct lost_found_status status;
     struct absent_hosts absent;
     split_at(first, "m");
     settle_ranges(first);
     stop(last);
     CHECK(world, put(first, "/bucket/x", 3, SMALL));
+    for (unsigned i = 0; i < more; i++) {
+        AUTO_STRING target = mem_format("/bucket/y%u", i);
+        CHECK(world, put(first, target, 3, SMALL));
+    }
     stop(first);
     stop(&world->hosts[1]);
     CHECK(world, on(&world->hosts[1], remove_ranges, NULL) == OK);
@@ -344,17 +348,72 @@ static void a_late_replica_is_searched_again_once_there_is_room(struct world *wo
     struct range_order order = {.group = group_of_key(last, "x")};
     CHECK(world, on(last, recover_range, &order) == OK && lacks(last, "/bucket/x"));
     CHECK(world, on(last, accept_plainly, &absent) == OK);
+}
 
+static void postpone_late_search(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    struct host *last = &world->hosts[2];
+    struct lost_found_status status;
+    lose_range_and_accept(world, 0);
     CHECK(world, on(last, leave_little_room, NULL) == OK);
     pass_time(world, 5 * SECOND_NS); /* until the hosts have measured their drives again */
     start(first);
     pass_time(world, 90 * SECOND_NS);
     CHECK(world, on(last, find_status, &status) == OK);
     CHECK(world, status.not_rescued == 1 && status.rescued == 0);
+}
+
+static void make_room(struct world *world)
+{
     for (uint32_t i = 0; i < world->host_count; i++)
         sim_clear_faults(world->hosts[i].machine);
     pass_time(world, 60 * SECOND_NS);
+}
+
+static void a_late_replica_is_searched_again_once_there_is_room(struct world *world)
+{
+    struct host *last = &world->hosts[2];
+    postpone_late_search(world);
+    make_room(world);
     CHECK(world, shows(last, "/lost-and-found", "prefix=complete/", "<Key>complete/bucket/x@"));
+}
+
+static void discard_ends_a_search_that_waits_for_room(struct world *world)
+{
+    struct host *last = &world->hosts[2];
+    struct lost_found_status status;
+    postpone_late_search(world);
+    CHECK(world, count_undiscarded(last) == 0);
+    make_room(world);
+    CHECK(world, on(last, find_status, &status) == OK);
+    CHECK(world, status.bucket[0] == '\0' && status.not_rescued == 0);
+}
+
+static enum err await_first_copy(struct io *io, struct host *host, void *argument)
+{
+    struct lost_found_status *status = argument;
+    for (uint64_t end_ns = io_now_ns(io) + 90 * SECOND_NS; io_now_ns(io) < end_ns;) {
+        if (lost_found_find(io, host->node, status) == OK && status->rescued > 0)
+            return OK;
+        TRY(io_sleep_ms(io, 100));
+    }
+    return ERR_TIMEOUT;
+}
+
+static void discard_ends_a_search_that_is_copying(struct world *world)
+{
+    enum { MORE = 150 };
+    struct host *last = &world->hosts[2];
+    struct lost_found_status status;
+    lose_range_and_accept(world, MORE);
+    CHECK(world, count_undiscarded(last) == 0); /* this one precedes the search */
+    start(&world->hosts[0]);
+    CHECK(world, on(last, await_first_copy, &status) == OK && status.rescued < MORE / 2);
+    CHECK(world, count_undiscarded(last) == 0);
+    pass_time(world, 60 * SECOND_NS);
+    CHECK(world, on(last, find_status, &status) == OK);
+    CHECK(world, status.bucket[0] == '\0' && status.not_rescued == 0);
 }
 
 struct copies {
@@ -387,6 +446,34 @@ static enum err copy_for_a_while(struct io *io, struct host *host, void *argumen
     return err;
 }
 
+static enum err copy_after_discard(struct io *io, struct host *host, void *out_locked)
+{
+    AUTO(rescue) rescue = NULL;
+    TRY(rescue_new(io, host->node, &rescue));
+    TRY(lost_found_discard(io, host->node, out_locked));
+    for (uint64_t stamp = 1; stamp <= 2; stamp++) {
+        struct object empty = {.bucket_id = 1,
+                               .key = SLICE_LITERAL("empty"),
+                               .stamp = stamp,
+                               .layout = LAYOUT_INLINE,
+                               .lock.hold = stamp == 2};
+        TRY(rescue_copy(io, rescue,
+                        &(struct find){.kind = FIND_COMPLETE,
+                                       .bucket_name = SLICE_LITERAL("bucket"),
+                                       .class_name = "STANDARD",
+                                       .object = &empty}));
+    }
+    return OK;
+}
+
+static void discard_does_not_end_the_rescue_of_locked_versions(struct world *world)
+{
+    struct lost_found_status status;
+    CHECK(world, on(world->hosts, copy_after_discard, &(uint64_t){0}) == OK);
+    CHECK(world, on(world->hosts, find_status, &status) == OK && status.rescued == 1);
+    CHECK(world, count_undiscarded(world->hosts) == 1);
+}
+
 static void copying_yields_to_clients(struct world *world)
 {
     struct copies alone = {0};
@@ -404,6 +491,9 @@ int main(int argc, char **argv)
         STORY(a_passing_objection_after_a_wait_is_no_refusal, 3, 1),
         STORY(an_offline_host_that_lacked_space_is_only_named, 3, 1),
         STORY(a_late_replica_is_searched_again_once_there_is_room, 3, 1),
+        STORY(discard_ends_a_search_that_waits_for_room, 3, 1),
+        STORY(discard_ends_a_search_that_is_copying, 3, 1),
+        STORY(discard_does_not_end_the_rescue_of_locked_versions, 1, 1),
         STORY(copying_yields_to_clients, 1, 1),
     };
     return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);

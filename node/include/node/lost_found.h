@@ -30,7 +30,7 @@ struct absent_hosts {
 enum err lost_found_absent_hosts(struct io *io, struct node *node, uint32_t roles,
                                  struct absent_hosts *out_hosts);
 
-/* Delete the bucket and its objects; OK if there is none. An interrupted call can be repeated.
+/* End all searches, and delete the bucket if there is one. An interrupted call can be repeated.
  * ERR_PRECONDITION: a recovery hold is on. ERR_LOCKED: all but *out_locked objects were deleted;
  * those have a legal hold, or a retention that is not known to have ended (I139). */
 enum err lost_found_discard(struct io *io, struct node *node, uint64_t *out_locked);

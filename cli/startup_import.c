@@ -10,6 +10,7 @@
 #include "gateway/import_notices.h"
 #include "import_run.h"
 #include "kms/manage.h"
+#include "meta/volumes.h"
 #include "storaged/estimate.h"
 #include "storaged/profiles.h"
 #include "storaged/topology.h"
@@ -281,7 +282,9 @@ static enum err check_space(struct io *io, const struct attempt *attempt,
                       : 1;
     uint64_t room =
         (uint64_t)((double)now->usable_bytes * (1 - used) * attempt->startup->space_share);
-    uint64_t needed = needs->bytes + needs->copied * METADATA_BYTES_PER_VERSION;
+    /* Without parity, a block has a header for each data shard, and up to a page of padding. */
+    uint64_t framing = needs->large * (now->profile.data_shards + 1u) * VOLUME_PADDING_UNIT_BYTES;
+    uint64_t needed = needs->bytes + framing + needs->copied * METADATA_BYTES_PER_VERSION;
     log_info("import: measured MinIO's data versions=%" PRIu64 " bytes=%" PRIu64
              " room_bytes=%" PRIu64,
              needs->copied, needs->bytes, room);

@@ -199,9 +199,7 @@ static enum err add_shares(struct io *io, struct meta_client *client, const stru
     AUTO_FREE struct volume_size *shares = mem_alloc_array(sum->count, sizeof *shares);
     TRY(read_shares(io, client, range, sum->ranges, sum->count, shares));
     for (uint32_t i = 0; i < sum->count; i++) {
-        sum->sizes[i].bytes += shares[i].bytes;
-        sum->sizes[i].blocks += shares[i].blocks;
-        sum->sizes[i].saved_bytes += shares[i].saved_bytes;
+        volume_size_merge(&sum->sizes[i], shares[i]);
         sum->sizes[i].exact &= shares[i].exact;
         sum->sizes[i].counted &= !needs_counters(shares[i]);
     }

@@ -547,7 +547,7 @@ static void show_space(const char *label, const json_t *space, bool is_partial, 
 
 static void show_capacity(const json_t *capacity, bool is_partial, FILE *out)
 {
-    char size[TABLE_SIZE_BYTES], stored[TABLE_SIZE_BYTES], plain[TABLE_SIZE_BYTES];
+    char size[TABLE_SIZE_BYTES], plain[TABLE_SIZE_BYTES];
     const json_t *fast = json_object_get(json_object_get(capacity, "tiers"), "fast");
     show_space("space", capacity, is_partial, out);
     show_space("fast", fast, is_partial, out);
@@ -559,9 +559,8 @@ static void show_capacity(const json_t *capacity, bool is_partial, FILE *out)
     uint64_t saved_bytes = number_of(capacity, "saved_bytes");
     uint64_t stored_bytes = number_of(capacity, "stored_bytes");
     if (saved_bytes > 0)
-        fprintf(out, "saved   %s by compression, which stores %s in %s\n",
-                table_size(saved_bytes, size), table_size(saved_bytes + stored_bytes, plain),
-                table_size(stored_bytes, stored));
+        fprintf(out, "saved   %s by compression, without which the data would take %s\n",
+                table_size(saved_bytes, size), table_size(saved_bytes + stored_bytes, plain));
 }
 
 static bool is_repair_idle(const json_t *cluster)

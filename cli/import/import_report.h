@@ -30,6 +30,7 @@ struct import_report {
     uint64_t buckets, buckets_done;
     uint64_t present;           /* versions that the destination already had */
     uint64_t copied, bytes;     /* versions and their sizes */
+    uint64_t large;             /* those of `copied` that are too large to be packed */
     uint64_t sent_bytes;        /* also of unfinished versions and of retries */
     uint64_t updated;           /* versions whose tags, locks or ACL were brought up to date */
     uint64_t deleted, verified; /* versions */

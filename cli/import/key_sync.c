@@ -139,6 +139,7 @@ static enum err append_new(struct round *round, size_t *copied)
         ++*copied;
         report->copied++;
         report->bytes += version->bytes;
+        report->large += version->bytes > META_INLINE_BYTES_MAX;
         if (round->import->dry_run)
             continue;
         listed_deinit(&written);

@@ -190,7 +190,9 @@ const struct query_type volume_changes_query = {
 static enum err volume_sizes_run(struct lane *lane, struct state *state, void *argument)
 {
     struct volume_sizes_query *query = argument;
-    return state_volume_sizes(lane, state, query->ranges, query->count, query->sizes);
+    TRY(state_has_feature(lane, state, FEATURE_PADDED_SIZES, &query->has_padding));
+    return state_volume_sizes(lane, state, query->ranges, query->count, query->has_padding,
+                              query->sizes);
 }
 
 static void volume_sizes_arguments(struct codec *codec, void *argument)
@@ -217,10 +219,18 @@ static void volume_sizes_results(struct codec *codec, void *argument)
         CODEC_NUMBER(codec, query->sizes[i].exact, 1);
         CODEC_NUMBER(codec, query->sizes[i].counted, 1);
     }
-    if (!codec_continues(codec, has_savings))
-        return;
-    for (uint32_t i = 0; i < query->count; i++)
+    bool continues = codec_continues(codec, has_savings || query->has_padding);
+    for (uint32_t i = 0; continues && i < query->count; i++)
         codec_number(codec, &query->sizes[i].saved_bytes, UINT64_MAX);
+    query->has_padding = codec_continues(codec, query->has_padding);
+    for (uint32_t i = 0; i < query->count; i++) {
+        if (query->has_padding) {
+            codec_number(codec, &query->sizes[i].padded_bytes, UINT64_MAX);
+            codec_number(codec, &query->sizes[i].padded_saved_bytes, UINT64_MAX);
+        } else if (codec_reading(codec)) {
+            volume_size_estimate_padding(&query->sizes[i]);
+        }
+    }
 }
 
 const struct query_type volume_sizes_query = {

@@ -50,5 +50,6 @@ struct volume_sizes_query {
     uint32_t count;
 
     struct volume_size sizes[VOLUME_SIZES_MAX];
+    bool has_padding; /* the feature level lets the response carry the padded sizes */
 };
 extern const struct query_type volume_sizes_query;

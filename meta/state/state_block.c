@@ -497,7 +497,7 @@ static enum err block_claim(struct change *change, const struct block_use *use,
     struct row_key referrer =
         row_key_referrer(id, (struct referrer){.kind = REFERRER_INTENT, .id = intent});
     change_delete(change, &referrer);
-    volume_size_add_saved(change, id, saved_bytes);
+    volume_size_add_saved(change, &use->ref, saved_bytes);
     return OK;
 }
 

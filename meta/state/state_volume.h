@@ -30,12 +30,13 @@ enum {
 /* A block has got its first referrer. A failure of the store breaks the change. */
 void volume_size_add(struct change *change, const struct block_ref *ref, uint64_t saved_bytes);
 /* A staged block has got an owner, and with it a plain length. */
-void volume_size_add_saved(struct change *change, struct block_id id, uint64_t saved_bytes);
+void volume_size_add_saved(struct change *change, const struct block_ref *ref,
+                           uint64_t saved_bytes);
 /* A block has lost its last referrer. */
 void volume_size_remove(struct change *change, const struct block_ref *ref, uint64_t saved_bytes);
 /* Delete the counters of an origin. Missing counters are always valid: reads then scan. */
 void volume_size_forget(struct change *change, uint64_t origin);
-/* Needs a lane. */
+/* Needs a lane. If `wants_padding`, counters that lack the padded sizes are due to be counted. */
 enum err state_volume_sizes(struct lane *lane, struct state *state,
-                            const struct volume_range *ranges, uint32_t count,
+                            const struct volume_range *ranges, uint32_t count, bool wants_padding,
                             struct volume_size *out_sizes);

@@ -3,7 +3,8 @@
  * A row counts the blocks (origin, s) with from <= s < to, and is exact at all times (I52). The
  * rows of an origin are disjoint, and need not cover it. COMMAND_VOLUME_COUNT grows a row into
  * a gap, or moves the boundary between two rows, a bounded number of blocks at a time. The
- * rows do not depend on the volume map, so a re-encoding need not touch them. */
+ * rows do not depend on the volume map, so a re-encoding need not touch them. A row that predates
+ * FEATURE_PADDED_SIZES is replaced in the same steps. */
 #include "state_volume.h"
 
 #include "apply.h"
@@ -13,20 +14,31 @@
 
 #include <assert.h>
 
+enum { FEW_BLOCKS = 64 }; /* nobody asks for a count of fewer, because a scan is faster */
+
 struct size_row {
-    uint64_t from, to; /* `to` is in the key */
-    uint64_t bytes, blocks, saved_bytes;
-    bool growing; /* `to` is where a step ended, not the end of a volume's range */
+    uint64_t from, to;       /* `to` is in the key */
+    struct volume_size size; /* only its numbers */
+    bool has_padding;        /* otherwise the padded sizes are not stored, and are estimated */
+    bool growing;            /* `to` is where a step ended, not the end of a volume's range */
 };
 
 static void walk(struct codec *codec, struct size_row *row)
 {
     codec_version(codec, ROW_VERSION);
     codec_number(codec, &row->from, UINT64_MAX);
-    codec_number(codec, &row->bytes, UINT64_MAX);
-    codec_number(codec, &row->blocks, UINT64_MAX);
+    codec_number(codec, &row->size.bytes, UINT64_MAX);
+    codec_number(codec, &row->size.blocks, UINT64_MAX);
     CODEC_NUMBER(codec, row->growing, 1);
-    codec_last_number(codec, &row->saved_bytes);
+    if (codec_continues(codec, row->size.saved_bytes > 0 || row->has_padding))
+        codec_number(codec, &row->size.saved_bytes, UINT64_MAX);
+    row->has_padding = codec_continues(codec, row->has_padding);
+    if (!row->has_padding) {
+        volume_size_estimate_padding(&row->size);
+        return;
+    }
+    codec_number(codec, &row->size.padded_bytes, UINT64_MAX);
+    codec_number(codec, &row->size.padded_saved_bytes, UINT64_MAX);
 }
 
 static void size_row_encode(struct bytes *out, struct size_row row)
@@ -38,7 +50,7 @@ static void size_row_encode(struct bytes *out, struct size_row row)
 static enum err size_row_decode(struct slice value, struct size_row *out_row)
 {
     struct codec codec = codec_reader(value);
-    out_row->saved_bytes = 0;
+    *out_row = (struct size_row){.to = out_row->to};
     walk(&codec, out_row);
     return codec_finish(&codec, "size_row");
 }
@@ -91,47 +103,42 @@ static bool find_covering(struct change *change, struct block_id id, struct size
     return find_next(change, id.volume, id.sequence, out_row) && out_row->from <= id.sequence;
 }
 
-static void add(struct size_row *row, struct size_row part)
-{
-    row->bytes += part.bytes;
-    row->blocks += part.blocks;
-    row->saved_bytes += part.saved_bytes;
-}
-
 /* Saturates: no data depends on the counters, whereas an assertion would stop every replica. */
-static void subtract(struct size_row *row, struct size_row part)
+static void subtract(struct volume_size *size, struct volume_size part)
 {
-    row->bytes -= MIN(part.bytes, row->bytes);
-    row->blocks -= MIN(part.blocks, row->blocks);
-    row->saved_bytes -= MIN(part.saved_bytes, row->saved_bytes);
+    size->bytes -= MIN(part.bytes, size->bytes);
+    size->blocks -= MIN(part.blocks, size->blocks);
+    size->saved_bytes -= MIN(part.saved_bytes, size->saved_bytes);
+    size->padded_bytes -= MIN(part.padded_bytes, size->padded_bytes);
+    size->padded_saved_bytes -= MIN(part.padded_saved_bytes, size->padded_saved_bytes);
 }
 
 static void adjust(struct change *change, struct block_id id,
-                   void (*apply)(struct size_row *, struct size_row), struct size_row part)
+                   void (*apply)(struct volume_size *, struct volume_size), struct volume_size part)
 {
     struct size_row row;
     if (!find_covering(change, id, &row))
         return;
-    apply(&row, part);
+    apply(&row.size, part);
     write_size(change, id.volume, row);
 }
 
 void volume_size_add(struct change *change, const struct block_ref *ref, uint64_t saved_bytes)
 {
-    adjust(change, ref->id, add,
-           (struct size_row){.bytes = ref->bytes, .blocks = 1, .saved_bytes = saved_bytes});
+    adjust(change, ref->id, volume_size_merge, volume_size_of_block(ref->bytes, saved_bytes));
 }
 
-void volume_size_add_saved(struct change *change, struct block_id id, uint64_t saved_bytes)
+void volume_size_add_saved(struct change *change, const struct block_ref *ref, uint64_t saved_bytes)
 {
+    struct volume_size added = volume_size_of_block(ref->bytes, saved_bytes);
+    subtract(&added, volume_size_of_block(ref->bytes, 0));
     if (saved_bytes > 0)
-        adjust(change, id, add, (struct size_row){.saved_bytes = saved_bytes});
+        adjust(change, ref->id, volume_size_merge, added);
 }
 
 void volume_size_remove(struct change *change, const struct block_ref *ref, uint64_t saved_bytes)
 {
-    adjust(change, ref->id, subtract,
-           (struct size_row){.bytes = ref->bytes, .blocks = 1, .saved_bytes = saved_bytes});
+    adjust(change, ref->id, subtract, volume_size_of_block(ref->bytes, saved_bytes));
 }
 
 void volume_size_forget(struct change *change, uint64_t origin)
@@ -165,15 +172,14 @@ static enum err scan_blocks(struct lane *lane, struct kv *kv, struct kv_snapshot
         if (sequence < next) { /* a block may have any number of referrers */
             struct row_key skip = row_key_2(TABLE_REFERRER, range.origin, next);
             kv_iterator_seek(iterator, row_key_slice(&skip));
-        } else if (row.blocks == max) {
+        } else if (row.size.blocks == max) {
             row.to = sequence;
             row.growing = true;
         } else {
             struct referrer_row referrer;
             TRY(referrer_row_decode(kv_iterator_value(iterator), &referrer));
-            row.bytes += referrer.bytes;
-            row.saved_bytes += referrer.saved_bytes;
-            row.blocks++;
+            volume_size_merge(&row.size,
+                              volume_size_of_block(referrer.bytes, referrer.saved_bytes));
             next = sequence + 1;
             kv_iterator_next(iterator);
         }
@@ -192,11 +198,12 @@ static enum err count_part(struct change *change, struct volume_range part, stru
     TRY(change_store(change, &kv));
     TRY(change_check(change,
                      scan_blocks(change->lane, kv, NULL, part, VOLUME_COUNT_BLOCKS_MAX, &row)));
-    if (donor != NULL) {
-        assert(donor->from == part.from); /* I52 */
-        assert(part.to < donor->to);      /* I52 */
+    row.has_padding = change_has_feature(change, FEATURE_PADDED_SIZES);
+    if (donor != NULL && row.to != donor->to) { /* otherwise the new row takes its key */
+        assert(donor->from == part.from);       /* I52 */
+        assert(row.to < donor->to);             /* I52 */
         donor->from = row.to;
-        subtract(donor, row);
+        subtract(&donor->size, row.size);
         write_size(change, part.origin, *donor);
     }
     struct size_row previous;
@@ -205,7 +212,8 @@ static enum err count_part(struct change *change, struct volume_range part, stru
         struct row_key key = row_key_2(TABLE_VOLUME_SIZE, part.origin, previous.to);
         change_delete(change, &key);
         row.from = previous.from;
-        add(&row, previous);
+        row.has_padding &= previous.has_padding;
+        volume_size_merge(&row.size, previous.size);
     }
     write_size(change, part.origin, row);
     return change->broken;
@@ -225,7 +233,9 @@ static enum err apply_volume_count(struct change *change, struct volume_range ra
         if (row.from < at)
             return count_part(change, (struct volume_range){range.origin, row.from, at}, &row,
                               true);
-        if (row.to > range.to)
+        part.to = MIN(row.to, range.to);
+        if (row.to > range.to ||
+            (!row.has_padding && change_has_feature(change, FEATURE_PADDED_SIZES)))
             return count_part(change, part, &row, at != range.from);
         at = row.to;
     }
@@ -238,6 +248,7 @@ struct size_read {
     struct lane *lane;
     struct state *state;
     struct kv_snapshot *snapshot;
+    bool wants_padding;
 };
 
 /* Add a part that no row counts by itself. `around` is a row that contains it, or NULL. */
@@ -248,9 +259,7 @@ static enum err add_scanned(const struct size_read *read, struct volume_range pa
     TRY(scan_blocks(read->lane, state_kv(read->state), read->snapshot, part, VOLUME_SCAN_BLOCKS_MAX,
                     &row));
     const struct size_row *best = row.growing && around != NULL ? around : &row;
-    size->bytes += best->bytes;
-    size->blocks += best->blocks;
-    size->saved_bytes += best->saved_bytes;
+    volume_size_merge(size, best->size);
     size->exact &= !row.growing;
     size->counted = false;
     return OK;
@@ -272,10 +281,11 @@ static enum err read_size(const struct size_read *read, struct kv_iterator *rows
         bool covers = row.from <= at;
         uint64_t end = covers ? row.to : row.from;
         struct volume_range part = {range.origin, at, end < range.to ? end : range.to};
-        if (row.from == part.from && row.to == part.to) {
-            size.bytes += row.bytes;
-            size.blocks += row.blocks;
-            size.saved_bytes += row.saved_bytes;
+        bool is_outdated = read->wants_padding && !row.has_padding;
+        if (row.from == part.from && row.to == part.to &&
+            (!is_outdated || row.size.blocks >= FEW_BLOCKS)) {
+            volume_size_merge(&size, row.size);
+            size.counted &= !is_outdated;
         } else {
             TRY(add_scanned(read, part, covers ? &row : NULL, &size));
         }
@@ -286,11 +296,12 @@ static enum err read_size(const struct size_read *read, struct kv_iterator *rows
 }
 
 enum err state_volume_sizes(struct lane *lane, struct state *state,
-                            const struct volume_range *ranges, uint32_t count,
+                            const struct volume_range *ranges, uint32_t count, bool wants_padding,
                             struct volume_size *out_sizes)
 {
     AUTO(kv_snapshot) snapshot = kv_snapshot_new(state_kv(state));
-    struct size_read read = {.lane = lane, .state = state, .snapshot = snapshot};
+    struct size_read read = {
+        .lane = lane, .state = state, .snapshot = snapshot, .wants_padding = wants_padding};
     struct row_key table = row_key_table(TABLE_VOLUME_SIZE);
     AUTO(kv_iterator) rows = read_prefix(lane, state, snapshot, &table);
     for (uint32_t i = 0; i < count; i++)

@@ -7,7 +7,7 @@
 struct tier_capacity {
     struct redundancy profile; /* which the sizes assume; zeros if no class can use the tier */
     uint64_t usable_bytes;
-    uint64_t used_bytes; /* in blocks, as stored; an inline object counts once it is packed */
+    uint64_t used_bytes; /* by records, less parity; an inline object counts once it is packed */
 };
 
 struct capacity {

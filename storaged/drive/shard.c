@@ -61,14 +61,6 @@ struct shard {
     struct signal progress;
 };
 
-/* A record of known length that fits is one-shot; a stripe of several drives' is small enough at a
- * unit each. */
-static uint32_t one_shot_bytes_max(const struct shard *shard)
-{
-    return shard->options.geometry.data_shards == 1 ? RECORD_ONE_SHOT_BYTES_MAX
-                                                    : GEOMETRY_UNIT_BYTES_MAX;
-}
-
 /* Repair writes many records at a time, which share a sync and are sorted by writeback. */
 static bool is_repair(const struct shard *shard)
 {
@@ -102,7 +94,7 @@ static uint32_t chunk_bytes(const struct shard *shard)
     if (is_trickle(shard))
         return shard->options.geometry.unit_bytes;
     if (!shard->streamed)
-        return one_shot_bytes_max(shard);
+        return record_one_shot_bytes_max(shard->options.geometry.data_shards);
     return shard->options.geometry.data_shards == 1 || is_uncached(shard) ? SHARD_CHUNK_BYTES
                                                                           : GEOMETRY_UNIT_BYTES_MAX;
 }
@@ -592,7 +584,7 @@ static struct write_op *add_footer(struct shard *shard, struct write_op *op)
 static enum err finish_record(struct io *io, struct shard *shard)
 {
     struct record *record = &shard->record;
-    if (!shard->reserved && record->payload_bytes > one_shot_bytes_max(shard))
+    if (!shard->reserved && record->payload_bytes > record_one_shot_bytes_max(record->data_shards))
         TRY(begin_stream(io, shard));
     uint64_t total = record_total_bytes(shard->streamed ? RECORD_STREAMED : RECORD_ONE_SHOT,
                                         record->payload_bytes, &record->hint);

@@ -9,6 +9,7 @@
 #pragma once
 #include "base/err.h"
 #include "base/hash.h"
+#include "erasure/geometry.h"
 #include "storaged/client.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -67,6 +68,12 @@ static inline uint64_t record_align(uint64_t bytes)
 static inline uint32_t record_cells(uint32_t payload_bytes)
 {
     return (payload_bytes + RECORD_CELL_BYTES - 1) / RECORD_CELL_BYTES;
+}
+/* A record of known length up to this is one-shot; a stripe of several drives is small enough at a
+ * unit each. */
+static inline uint32_t record_one_shot_bytes_max(uint8_t data_shards)
+{
+    return data_shards == 1 ? RECORD_ONE_SHOT_BYTES_MAX : GEOMETRY_UNIT_BYTES_MAX;
 }
 /* Bytes of cell `index` of a payload: the last one is short. */
 uint32_t record_cell_bytes(uint32_t payload_bytes, uint32_t index);

@@ -62,11 +62,13 @@ static bool is_full(const struct storage *storage, const struct volume_entry *en
         if (capacity > 0 && (smallest == 0 || capacity < smallest))
             smallest = capacity;
     }
-    uint64_t bytes_min = storage->options.seal_bytes_min;
-    uint64_t limit = open_set_seal_bytes((uint64_t)(fill * (double)smallest), smallest,
-                                         bytes_min != 0 ? bytes_min : SEAL_SLOT_BYTES_MIN);
+    uint64_t bytes_min = storage->options.seal_bytes_min != 0 ? storage->options.seal_bytes_min
+                                                              : SEAL_SLOT_BYTES_MIN;
+    uint64_t limit = open_set_seal_bytes((uint64_t)(fill * (double)smallest), smallest, bytes_min);
+    /* Every volume adds to the idle work, so headers and padding do not count for the minimum. */
+    bool has_enough_data = size.bytes >= bytes_min * entry->volume.data_shards;
     return size.blocks >= SEAL_BLOCKS_MAX ||
-           (smallest > 0 && volume_slot_bytes(&entry->volume, size) >= limit);
+           (smallest > 0 && has_enough_data && volume_slot_bytes(&entry->volume, size) >= limit);
 }
 
 static bool needs_counters(struct volume_size size)

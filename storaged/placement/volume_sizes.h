@@ -1,5 +1,6 @@
 /* How much data the volumes hold. */
 #pragma once
+#include "footprint.h"
 #include "meta/volumes.h"
 #include "volumes.h"
 
@@ -9,8 +10,10 @@
 enum err volume_sizes(struct io *io, struct storage *storage, const struct volume_list *list,
                       struct volume_size *out_sizes);
 
-/* What one slot of the volume stores, without record headers and padding. */
+/* The space that the average slot of the volume takes. */
 static inline uint64_t volume_slot_bytes(const struct volume *volume, struct volume_size size)
 {
-    return (size.bytes + volume->data_shards - 1) / volume->data_shards;
+    struct block_sum sum = {size.bytes, size.padded_bytes, size.blocks};
+    struct redundancy profile = {volume->data_shards, volume->parity_shards};
+    return footprint_of(sum, profile).slot_bytes;
 }

@@ -15,6 +15,7 @@
  * I58: the plan terminates. Every job reduces the bytes that have a reason to move, or else the sum
  * over all drives of load^2 / capacity. */
 #pragma once
+#include "footprint.h"
 #include "meta/storage_class.h"
 #include "spread.h"
 #include "storaged/backlog.h"
@@ -52,6 +53,7 @@ struct plan_placement {
 struct plan_volume {
     uint64_t id;
     uint64_t bytes, blocks;     /* live, before encoding */
+    uint64_t padded_bytes;      /* as in struct volume_size */
     uint32_t first_block_bytes; /* the smallest possible range; 0: assume the average block */
     struct plan_placement placement;
     uint8_t shunned_host; /* its last job failed there, so others are preferred; 0: none */
@@ -91,7 +93,7 @@ struct plan_job {
     struct plan_placement placement; /* of the blocks afterwards */
     uint32_t slots;                  /* that are written, a bit each */
     uint64_t bytes;                  /* of the blocks, before encoding */
-    uint64_t bytes_max;              /* PLAN_REENCODE: the most that the drives have room for */
+    uint64_t room_bytes;             /* PLAN_REENCODE: the most space that a slot may take */
     uint64_t written_bytes;          /* of shards, by a running job */
     bool stalled;                    /* running, but without progress: it occupies no drive */
 };
@@ -190,4 +192,12 @@ void plan_estimate(const struct plan_cluster *before, const struct plan_cluster 
 static inline unsigned plan_width(struct redundancy profile)
 {
     return (unsigned)profile.data_shards + profile.parity_shards;
+}
+
+/* The space that the volume's blocks take with this profile. */
+static inline struct footprint plan_footprint(const struct plan_volume *volume,
+                                              struct redundancy profile)
+{
+    struct block_sum sum = {volume->bytes, volume->padded_bytes, volume->blocks};
+    return footprint_of(sum, profile);
 }

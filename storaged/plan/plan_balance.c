@@ -9,6 +9,8 @@
  * enough to fill it anew, because a destination must keep a larger margin. */
 #include "planner.h"
 
+#include "base/compare.h"
+
 enum {
     START_PERCENT = 5,
     STOP_PERCENT = 2,
@@ -104,18 +106,18 @@ static bool make_split(const struct planner *planner, uint32_t from, uint32_t to
 {
     const struct plan_volume *volume = &planner->cluster->volumes[job->volume];
     struct redundancy profile = volume->placement.profile;
-    uint64_t leveling = (uint64_t)leveling_bytes(planner, from, to) * profile.data_shards;
-    uint64_t most = jobs_slot_bytes(planner) * profile.data_shards;
+    double leveling = leveling_bytes(planner, from, to);
+    double most = (double)jobs_slot_bytes(planner);
     uint64_t least = jobs_range_min(volume);
     job->action = PLAN_REENCODE;
     job->slots = all_slots(profile);
-    job->bytes = leveling < most ? leveling : most;
+    job->bytes = jobs_range_for(volume, leveling < most ? leveling : most, profile);
     job->bytes = job->bytes > least ? job->bytes : least;
-    job->bytes_max = leveling + leveling / 2;
-    if (job->bytes > job->bytes_max || job->bytes >= volume->bytes)
-        return false;
     struct demand demand = {.room_bytes = jobs_room_needed(volume, job->bytes, profile),
                             .margin_percent = MARGIN_PERCENT};
+    job->room_bytes = MAX((uint64_t)(1.5 * leveling), demand.room_bytes);
+    if (job->bytes >= volume->bytes || slot_space(volume, job->bytes, profile) > 1.5 * leveling)
+        return false;
     for (unsigned slot = 0; slot < plan_width(profile); slot++) {
         if (!place_accepts(planner, &demand, job->placement.drives[slot]))
             return false;
@@ -148,7 +150,7 @@ static void consider_slot(const struct planner *planner, enum plan_stage stage, 
     const struct plan_volume *volume = &cluster->volumes[index];
     struct redundancy profile = volume->placement.profile;
     uint32_t from = volume->placement.drives[slot];
-    double slot_bytes = (double)shard_bytes(volume->bytes, profile);
+    double slot_bytes = slot_space(volume, volume->bytes, profile);
     struct demand demand = {.room_bytes = jobs_room_needed(volume, volume->bytes, profile),
                             .margin_percent = MARGIN_PERCENT,
                             .avoided = &volume->placement};
@@ -247,6 +249,13 @@ static bool run_stage(struct planner *planner, enum plan_stage stage, bool may_s
     return found;
 }
 
+/* Work is reported without headers and padding, as rates are. */
+static double payload_of(const struct planner *planner, double space)
+{
+    return planner->final_bytes > 0 ? space * planner->final_payload_bytes / planner->final_bytes
+                                    : 0;
+}
+
 double balance_forecast(struct planner *planner)
 {
     shares_assign(planner, planner->final_bytes);
@@ -258,7 +267,7 @@ double balance_forecast(struct planner *planner)
                 load->share * (double)START_PERCENT / 100 + noise_bytes(planner))
             bytes += load->kept - load->share;
     }
-    return bytes;
+    return payload_of(planner, bytes);
 }
 
 /* The bytes above the shares, at least one. */
@@ -276,7 +285,7 @@ static void sum_small_slots(struct planner *planner)
 {
     for (uint32_t i = 0; i < planner->cluster->volume_count; i++) {
         const struct plan_volume *volume = &planner->cluster->volumes[i];
-        double bytes = (double)shard_bytes(volume->bytes, volume->placement.profile);
+        double bytes = slot_space(volume, volume->bytes, volume->placement.profile);
         if (bytes >= noise_bytes(planner))
             continue;
         for (unsigned slot = 0; slot < plan_width(volume->placement.profile); slot++)
@@ -324,7 +333,7 @@ void balance_plan(struct planner *planner, bool may_start)
         return;
     double slot_bytes = planner->limits.drive / planner->volume_count;
     uint64_t volumes = found ? 1 + (uint64_t)(excess / (slot_bytes + 1)) : 0;
-    plan->remaining[WORK_BALANCE].bytes += (uint64_t)excess;
+    plan->remaining[WORK_BALANCE].bytes += 1 + (uint64_t)payload_of(planner, excess);
     plan->remaining[WORK_BALANCE].volumes +=
         volumes < planner->volume_count ? volumes : planner->volume_count;
 }

@@ -230,10 +230,14 @@ static bool exceeds_new_profile(const struct side *before, const struct side *af
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < cluster->volume_count; i++) {
         uint8_t storage_class = cluster->volumes[i].storage_class;
-        if (planner_owns(after->planner, i) &&
-            !profile_equal(planner_goal(before->planner, storage_class)->profile,
-                           planner_goal(after->planner, storage_class)->profile))
-            bytes += cluster->volumes[i].bytes;
+        if (!planner_owns(after->planner, i))
+            continue;
+        struct redundancy goal = planner_goal(after->planner, storage_class)->profile;
+        if (profile_equal(planner_goal(before->planner, storage_class)->profile, goal))
+            continue;
+        if (goal.data_shards == 0)
+            goal = cluster->volumes[i].placement.profile;
+        bytes += plan_footprint(&cluster->volumes[i], goal).slot_bytes * goal.data_shards;
     }
     return bytes > estimate->after.usable_bytes;
 }
@@ -242,22 +246,29 @@ static void check_space(const struct side *before, const struct side *after,
                         struct storage_estimate *estimate)
 {
     const struct planner *planner = after->planner;
-    double held = shares_capacity(planner->cluster, after->capacities, &planner->limits);
+    /* A change must fit even if the padding is at its worst. */
+    double needed = planner->final_bytes + planner->doubt_bytes;
+    double growth = planner->final_bytes > 0 ? needed / planner->final_bytes : 1;
+    struct limits limits = planner->limits;
+    limits.drive *= growth;
+    for (unsigned level = 0; level < LEVELS; level++)
+        limits.of[level] *= growth;
+    double held = shares_capacity(planner->cluster, after->capacities, &limits);
     bool takes_space = estimate->after.stored_bytes > estimate->before.stored_bytes ||
                        estimate->after.drives < estimate->before.drives ||
                        exceeds_new_profile(before, after, estimate);
-    if (!takes_space || held >= planner->final_bytes * (1 - 1e-6))
+    if (!takes_space || held >= needed * (1 - 1e-6))
         return;
     char sizes[3][PLANNER_TEXT_BYTES];
     estimate->verdict = ESTIMATE_NO_SPACE;
     (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
                    "the data would take %s with %u+%u, of which %u %sdrive%s on %u host%s can hold "
                    "%s; delete objects, or provide at least %s more above the drives' reserves",
-                   explain_size(planner->final_bytes, sizes[0]),
-                   estimate->after.profile.data_shards, estimate->after.profile.parity_shards,
+                   explain_size(needed, sizes[0]), estimate->after.profile.data_shards,
+                   estimate->after.profile.parity_shards,
                    COUNTED_IN(tier_of(after), estimate->after.drives),
                    COUNTED(estimate->after.hosts), explain_size(held, sizes[1]),
-                   explain_size(planner->final_bytes - held, sizes[2]));
+                   explain_size(needed - held, sizes[2]));
 }
 
 /* The class by which a tier is described. */

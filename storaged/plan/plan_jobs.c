@@ -1,14 +1,12 @@
 /* Finds the next job for a volume that has a reason to move. See planner.h. */
 #include "planner.h"
 
+#include "base/compare.h"
 #include "open_set.h"
 #include <assert.h>
 #include <stdio.h>
 
-enum {
-    RECORD_OVERHEAD_BYTES = 4096, /* the header and the padding of a shard */
-    GROWTH_MARGIN_PERCENT = 2,    /* left to clients by jobs that take more space than they free */
-};
+enum { GROWTH_MARGIN_PERCENT = 2 }; /* left to clients by jobs that take more than they free */
 
 /* One volume, and what stands in its way. */
 struct task {
@@ -54,13 +52,23 @@ uint64_t jobs_slot_bytes(const struct planner *planner)
     return open_set_seal_bytes(stored, smallest, cluster->slot_bytes_min);
 }
 
+uint64_t jobs_range_for(const struct plan_volume *volume, double space, struct redundancy profile)
+{
+    assert(volume->bytes > 0);
+    return (uint64_t)(space / slot_space(volume, volume->bytes, profile) * (double)volume->bytes);
+}
+
 uint64_t jobs_room_needed(const struct plan_volume *volume, uint64_t bytes,
                           struct redundancy profile)
 {
     if (volume->bytes == 0)
         return 0;
-    double blocks = (double)volume->blocks * (double)bytes / (double)volume->bytes;
-    return shard_bytes(bytes, profile) + ((uint64_t)blocks + 1) * RECORD_OVERHEAD_BYTES;
+    uint64_t as_one_block = footprint_of_block(bytes, profile).slot_bytes_max;
+    if (bytes <= volume->first_block_bytes)
+        return as_one_block;
+    double part = (double)bytes / (double)volume->bytes;
+    double room = (double)plan_footprint(volume, profile).slot_bytes_max * part;
+    return MAX((uint64_t)room, as_one_block);
 }
 
 uint64_t jobs_range_min(const struct plan_volume *volume)
@@ -222,7 +230,7 @@ static enum attempt try_move(struct task *task)
     const struct plan_volume *volume = task->volume;
     struct redundancy profile = volume->placement.profile;
     struct demand demand = {.rule = planner_rule(task->planner, volume),
-                            .shard_bytes = shard_bytes(volume->bytes, profile),
+                            .slot_space = slot_space(volume, volume->bytes, profile),
                             .room_bytes = jobs_room_needed(volume, volume->bytes, profile),
                             .is_rebuild = task->diagnosis.reason == WORK_REBUILD,
                             .shunned_host = volume->shunned_host,
@@ -297,12 +305,11 @@ static enum attempt start_reencoding(struct task *task, const struct demand *dem
     struct survival after = place_survival(planner->cluster, &job->placement);
     assert(survival_satisfies(after, demand->rule));                               /* I26 */
     assert(survival_covers(after, survival_promised(task->before, task->target))); /* I57 */
-    uint64_t room = UINT64_MAX;
+    job->room_bytes = UINT64_MAX;
     for (unsigned slot = 0; slot < plan_width(job->placement.profile); slot++) {
         uint64_t own = place_room(planner, demand, job->placement.drives[slot]);
-        room = own < room ? own : room;
+        job->room_bytes = MIN(own, job->room_bytes);
     }
-    job->bytes_max = (room - RECORD_OVERHEAD_BYTES) * job->placement.profile.data_shards;
     return planner_start(planner, job);
 }
 
@@ -311,25 +318,26 @@ static enum attempt try_profile(struct task *task, struct redundancy profile)
 {
     const struct plan_volume *volume = task->volume;
     struct redundancy old = volume->placement.profile;
-    bool shrinks = plan_width(profile) * old.data_shards < plan_width(old) * profile.data_shards;
+    bool shrinks = plan_footprint(volume, profile).bytes < plan_footprint(volume, old).bytes;
     bool is_rebuild = task->diagnosis.reason == WORK_REBUILD;
     struct demand demand = {.rule = task->target->rule,
                             .shunned_host = volume->shunned_host,
                             .margin_percent =
                                 margin_of(task, shrinks || is_rebuild ? 0 : GROWTH_MARGIN_PERCENT)};
-    struct plan_job job = {.action = PLAN_REENCODE,
-                           .reason = task->diagnosis.reason,
-                           .volume = task->index,
-                           .placement = {.profile = profile},
-                           .slots = all_slots(profile),
-                           .bytes = jobs_slot_bytes(task->planner) * profile.data_shards};
+    struct plan_job job = {
+        .action = PLAN_REENCODE,
+        .reason = task->diagnosis.reason,
+        .volume = task->index,
+        .placement = {.profile = profile},
+        .slots = all_slots(profile),
+        .bytes = jobs_range_for(volume, (double)jobs_slot_bytes(task->planner), profile)};
     if (!find_placement(task, &demand, &job.placement))
         return ATTEMPT_BLOCKED;
     if (volume->bytes <= job.bytes + job.bytes / 2)
         job.bytes = volume->bytes; /* leave no small remainder */
     for (uint64_t least = jobs_range_min(volume);; job.bytes /= 4) {
         job.bytes = job.bytes > least ? job.bytes : least;
-        demand.shard_bytes = shard_bytes(job.bytes, profile);
+        demand.slot_space = slot_space(volume, job.bytes, profile);
         demand.room_bytes = jobs_room_needed(volume, job.bytes, profile);
         if (find_placement(task, &demand, &job.placement))
             return start_reencoding(task, &demand, &job);

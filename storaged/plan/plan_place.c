@@ -123,7 +123,7 @@ bool place_accepts(const struct planner *planner, const struct demand *demand, u
 /* Comparing fills halfway through the write keeps drives of unequal size in proportion. */
 static double fill_with(const struct planner *planner, const struct demand *demand, uint32_t drive)
 {
-    return (planner->loads[drive].kept + (double)demand->shard_bytes / 2) /
+    return (planner->loads[drive].kept + demand->slot_space / 2) /
            (double)planner->cluster->drives[drive].capacity_bytes;
 }
 

@@ -227,25 +227,30 @@ static void survey_volume(struct planner *planner, uint32_t index)
         (struct diagnosis){.reason = (uint8_t)reason, .spare = spare, .reencodes = reencodes};
     planner->degraded |= volume->blocks > 0 && spare < placement->profile.parity_shards;
 
-    double slot_bytes = (double)shard_bytes(volume->bytes, placement->profile);
+    double slot_bytes = slot_space(volume, volume->bytes, placement->profile);
     for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
         planner->loads[placement->drives[slot]].stored += slot_bytes;
         planner->loads[placement->drives[slot]].kept += reencodes ? 0 : slot_bytes;
     }
 
     struct redundancy final = reencodes ? goal->profile : placement->profile;
-    double final_slot_bytes = (double)shard_bytes(volume->bytes, final);
+    struct footprint final_space = plan_footprint(volume, final);
+    double final_slot_bytes = (double)final_space.slot_bytes;
+    double final_payload_bytes = (double)shard_bytes(volume->bytes, final) * plan_width(final);
     bool ends_as_goal = reason != WORK_BALANCE && profile_equal(final, goal->profile);
     limits_add(&planner->limits, final, ends_as_goal ? goal->survives : survives, final_slot_bytes);
     planner->final_bytes += final_slot_bytes * plan_width(final);
+    planner->doubt_bytes += reencodes ? (double)(final_space.bytes_max - final_space.bytes) : 0;
+    planner->final_payload_bytes += final_payload_bytes;
     if (reason == WORK_BALANCE)
         return;
 
     bool moves =
         !reencodes || (reason == WORK_REBUILD &&
                        planner_fits(planner, planner_rule(planner, volume), placement->profile));
-    double bytes = moves ? slot_bytes * count_moving(planner, volume, reason)
-                         : final_slot_bytes * plan_width(final);
+    double bytes = moves ? (double)shard_bytes(volume->bytes, placement->profile) *
+                               count_moving(planner, volume, reason)
+                         : final_payload_bytes;
     *(moves ? &planner->move_bytes : &planner->reencode_bytes) += bytes;
     planner->plan->remaining[reason].volumes++;
     planner->plan->remaining[reason].bytes += (uint64_t)bytes;
@@ -365,8 +370,8 @@ static void shift_loads(struct planner *planner, const struct plan_job *job)
     const struct plan_placement *source = &volume->placement;
     bool is_kept = !planner->diagnoses[job->volume].reencodes;
     uint32_t vacated = job->action == PLAN_MOVE ? job->slots : all_slots(source->profile);
-    double removed = (double)shard_bytes(job->bytes, source->profile);
-    double added = (double)shard_bytes(job->bytes, job->placement.profile);
+    double removed = slot_space(volume, job->bytes, source->profile);
+    double added = slot_space(volume, job->bytes, job->placement.profile);
     planner_reserve(planner, job);
     for (unsigned slot = 0; slot < META_SHARDS_MAX; slot++) {
         if ((vacated >> slot & 1) != 0) {

@@ -40,7 +40,7 @@ struct diagnosis {
 enum { QUEUE_OTHER = CODEC_PARITY_SHARDS_MAX, QUEUES };
 
 struct drive_load {
-    double stored; /* bytes once the running and planned jobs are done */
+    double stored; /* space taken once the running and planned jobs are done */
     double kept;   /* the same without the volumes that will be re-encoded */
     double small;  /* in slots below the noise level of balancing */
     double share;  /* what it would store in a balanced cluster */
@@ -66,8 +66,10 @@ struct planner {
     /* The most data shards that fit, plus one; 0: not computed yet. */
     uint8_t widest[HOST_FAILURES_MAX + 1][DOMAIN_ZONE + 1][CODEC_PARITY_SHARDS_MAX + 1];
     struct limits limits;
-    double final_bytes;                /* of all shards once every volume has its final profile */
-    double reencode_bytes, move_bytes; /* that remain, without balancing */
+    double final_bytes;                /* space taken once every volume has its final profile */
+    double doubt_bytes;                /* that re-encoding may take in addition (footprint.h) */
+    double final_payload_bytes;        /* in `final_bytes` */
+    double reencode_bytes, move_bytes; /* payload that remains, without balancing */
     bool degraded;                     /* a volume with data has a slot that is offline or lost */
 };
 
@@ -83,9 +85,18 @@ static inline uint32_t all_slots(struct redundancy profile)
     return (1u << plan_width(profile)) - 1;
 }
 
+/* The payload of a slot, in which work and rates are measured. It is no measure of space. */
 static inline uint64_t shard_bytes(uint64_t bytes, struct redundancy profile)
 {
     return (bytes + profile.data_shards - 1) / profile.data_shards;
+}
+
+/* The space that `bytes` of the volume take in the average slot of this profile. */
+static inline double slot_space(const struct plan_volume *volume, uint64_t bytes,
+                                struct redundancy profile)
+{
+    double part = volume->bytes > 0 ? (double)bytes / (double)volume->bytes : 0;
+    return (double)plan_footprint(volume, profile).slot_bytes * part;
 }
 
 static inline bool drive_is_usable(const struct plan_drive *drive)
@@ -133,7 +144,7 @@ enum attempt planner_start(struct planner *planner, const struct plan_job *job);
 /* What the slots to be placed need. */
 struct demand {
     struct spread_rule rule;
-    uint64_t shard_bytes;
+    double slot_space;
     uint64_t room_bytes;
     unsigned margin_percent; /* of a drive's capacity that must stay free in addition */
     bool is_rebuild;
@@ -180,7 +191,9 @@ bool jobs_can_reencode(struct planner *planner, uint32_t volume);
 bool jobs_avoid_move(const struct planner *planner, uint32_t volume);
 /* The size of the slots that re-encoding creates. */
 uint64_t jobs_slot_bytes(const struct planner *planner);
-/* The space that each shard of the volume's first `bytes` takes with this profile. */
+/* The inverse of slot_space, for a volume that has bytes. */
+uint64_t jobs_range_for(const struct plan_volume *volume, double space, struct redundancy profile);
+/* The space that the fullest slot of the volume's first `bytes` takes with this profile. */
 uint64_t jobs_room_needed(const struct plan_volume *volume, uint64_t bytes,
                           struct redundancy profile);
 /* The fewest bytes that can be re-encoded. */
@@ -199,7 +212,7 @@ double shares_capacity(const struct plan_cluster *cluster, const double *capacit
 
 /* --- plan_balance.c --- */
 
-/* The bytes that balancing will move after all other work. */
+/* The payload that balancing will move after all other work. */
 double balance_forecast(struct planner *planner);
 /* Determine what remains to be balanced, and if `may_start`, plan jobs for it. */
 void balance_plan(struct planner *planner, bool may_start);

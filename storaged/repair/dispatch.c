@@ -187,13 +187,13 @@ static enum err commit_reencoding(struct io *io, struct launch *launch, const st
                                        .data_shards = job->placement.profile.data_shards,
                                        .parity_shards = job->placement.profile.parity_shards};
     name_drives(launch, request.slots);
+    struct reencode_limits limits = {job->bytes, job->room_bytes, job->placement.profile};
     /* Blocks that were written since the snapshot should not remain as a tiny range. */
-    uint64_t wanted = job->bytes;
-    if (wanted >= launch->snapshot->volumes[job->volume].bytes)
-        wanted = job->bytes_max / 2 < wanted ? job->bytes_max : 2 * wanted;
+    if (job->bytes >= launch->snapshot->volumes[job->volume].bytes)
+        limits.bytes *= 2;
     uint64_t bytes = 0;
-    TRY(reencode_choose_end(io, storage, row, wanted, &request.end, &bytes));
-    if (bytes > job->bytes_max) {
+    TRY(reencode_choose_end(io, storage, row, limits, &request.end, &bytes));
+    if (footprint_of_block(bytes, limits.profile).slot_bytes_max > limits.room_bytes) {
         launch->oversized_bytes = bytes;
         return ERR_NO_SPACE;
     }

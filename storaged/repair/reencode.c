@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "footprint.h"
 #include "gone.h"
 #include "job_pass.h"
 #include "losses.h"
@@ -23,14 +24,14 @@ enum {
 };
 
 enum err reencode_choose_end(struct io *io, struct storage *storage, const struct volume *source,
-                             uint64_t bytes_max, uint64_t *out_end, uint64_t *out_bytes)
+                             struct reencode_limits limits, uint64_t *out_end, uint64_t *out_bytes)
 {
     struct volume_range range = volume_range(source);
     bool is_retry = range.from == range.to;
     struct needed_scan scan = {.volume = source->id, .from = is_retry ? 0 : range.from};
     uint64_t end = range.to;
     uint64_t taken_end = 0; /* just after the last block that was taken */
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, space = 0;
     for (unsigned pages = 1; scan.from < end; pages++) {
         AUTO(block_page) page = NULL;
         TRY(needed_next(io, storage, &scan, &page));
@@ -40,7 +41,8 @@ enum err reencode_choose_end(struct io *io, struct storage *storage, const struc
                 continue;
             uint32_t size =
                 is_retry && repair_is_unreadable(storage->repair, ref->id) ? 0 : ref->bytes;
-            if (bytes > 0 && bytes + size > bytes_max) {
+            space += footprint_of_block(size, limits.profile).slot_bytes_max;
+            if (bytes > 0 && (bytes + size > limits.bytes || space > limits.room_bytes)) {
                 end = ref->id.sequence;
             } else {
                 bytes += size;

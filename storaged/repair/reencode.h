@@ -8,12 +8,18 @@
 #pragma once
 #include "job_run.h"
 
-/* Choose how much of a sealed volume the next job takes: a prefix of its range with at most
- * `bytes_max` bytes of live blocks, but at least one block. *out_bytes is the size of those blocks.
- * If the range is empty, choose among its stranded blocks, of which those that are listed as
- * unreadable have no size. ERR_NOT_FOUND: it has none. */
+struct reencode_limits {
+    uint64_t bytes;      /* of the blocks */
+    uint64_t room_bytes; /* the space that they take in the fullest slot of `profile` */
+    struct redundancy profile;
+};
+
+/* Choose how much of a sealed volume the next job takes: a prefix of its range within the limits,
+ * but at least one block. *out_bytes is the size of those blocks. If the range is empty, choose
+ * among its stranded blocks, of which those that are listed as unreadable have no size.
+ * ERR_NOT_FOUND: it has none. */
 enum err reencode_choose_end(struct io *io, struct storage *storage, const struct volume *source,
-                             uint64_t bytes_max, uint64_t *out_end, uint64_t *out_bytes);
+                             struct reencode_limits limits, uint64_t *out_end, uint64_t *out_bytes);
 
 /* The volume that the job of a FILLING volume reads, as long as that job has not ended. */
 enum err reencode_find_source(struct io *io, struct storage *storage, const struct volume *filling,

@@ -46,11 +46,10 @@ static enum err count_stranded(struct io *io, struct storage *storage, uint64_t 
     bool is_complete = false;
     TRY(meta_volume_blocks_available(io, storage->meta, volume, 0, META_STRANDED_MAX, &page,
                                      &is_complete));
-    *size = (struct volume_size){
-        .blocks = page->count, .exact = is_complete && !page->truncated, .partial = !is_complete};
+    *size = (struct volume_size){.exact = is_complete && !page->truncated, .partial = !is_complete};
     size->blocks += !is_complete && page->count == 0; /* an estimate is never empty */
     for (uint32_t i = 0; i < page->count; i++)
-        size->bytes += page->blocks[i].bytes;
+        volume_size_merge(size, volume_size_of_block(page->blocks[i].bytes, 0));
     return OK;
 }
 

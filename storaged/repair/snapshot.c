@@ -157,11 +157,12 @@ static void take_volume(struct snapshot *snapshot, const struct volume *row,
     struct volume_range range = volume_range(row);
     uint32_t index = snapshot->cluster.volume_count++;
     snapshot->cluster.lacks_range |= size.partial;
-    snapshot->saved_bytes += size.saved_bytes;
+    snapshot->saved_bytes += size.padded_saved_bytes;
     snapshot->rows[index] = row;
     snapshot->volumes[index] = (struct plan_volume){.id = row->id,
                                                     .bytes = size.bytes,
                                                     .blocks = size.blocks,
+                                                    .padded_bytes = size.padded_bytes,
                                                     .placement = placement_of(snapshot, row, false),
                                                     .storage_class = row->storage_class,
                                                     .cannot_reencode = range.from == range.to};

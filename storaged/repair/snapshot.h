@@ -21,7 +21,7 @@ struct snapshot {
     struct volume_list *list; /* keeps the rows alive */
     struct plan_volume *volumes;
     const struct volume **rows; /* of `volumes` */
-    uint64_t saved_bytes;       /* in them, by compression */
+    uint64_t saved_bytes;       /* in them, by compression; padded */
     struct plan_job *running;
     const struct volume **job_rows; /* of `running`: in repair, or filling */
     bool is_outdated;               /* a job ended meanwhile, and is missing from `running` */

@@ -6,13 +6,14 @@
 static void add_volume(const struct snapshot *snapshot, const struct plan_volume *volume,
                        struct storage_usage *usage)
 {
-    for (unsigned slot = 0; slot < plan_width(volume->placement.profile); slot++) {
+    struct redundancy profile = volume->placement.profile;
+    uint64_t slot_bytes = plan_footprint(volume, profile).slot_bytes;
+    for (unsigned slot = 0; slot < plan_width(profile); slot++) {
         const struct plan_drive *drive = &snapshot->drives[volume->placement.drives[slot]];
         if (drive->standing != DRIVE_LOST)
-            usage->tiers[drive->fast].stored_bytes +=
-                volume->bytes / volume->placement.profile.data_shards;
+            usage->tiers[drive->fast].stored_bytes += slot_bytes;
     }
-    usage->block_bytes += volume->bytes;
+    usage->block_bytes += slot_bytes * profile.data_shards;
 }
 
 struct storage_usage usage_of(const struct snapshot *snapshot)
@@ -44,7 +45,7 @@ static void publish_tier(struct metrics *metrics, const char *labels, const stru
     set(metrics, "shale_tier_size_bytes", labels, tier->size_bytes,
         "Size of the drives of a tier. Only the coordinator reports it.");
     set(metrics, "shale_tier_stored_bytes", labels, tier->stored_bytes,
-        "Bytes of shards on the drives of a tier. Only the coordinator reports it.");
+        "Space that shards take on the drives of a tier. Only the coordinator reports it.");
     set(metrics, "shale_tier_available_bytes", labels, tier->available_bytes,
         "Space for further shards on the online drives of a tier. Only the coordinator reports "
         "it.");
@@ -53,9 +54,10 @@ static void publish_tier(struct metrics *metrics, const char *labels, const stru
 void usage_publish(struct metrics *metrics, const struct storage_usage *usage)
 {
     set(metrics, "shale_blocks_stored_bytes", NULL, usage->block_bytes,
-        "Bytes of all blocks after compression, without parity. Only the coordinator reports it.");
+        "Space that all blocks take on the drives, without parity. Only the coordinator reports "
+        "it.");
     set(metrics, "shale_compression_saved_bytes", NULL, usage->saved_bytes,
-        "Bytes that compression saves in all blocks, without parity. Only the coordinator reports "
+        "Space that compression saves on the drives, without parity. Only the coordinator reports "
         "it.");
     /* The series appear with the fast tier, and are reset when it goes. */
     if (!storage_usage_has_tiers(usage) && metrics_range(metrics, "shale_tier_size_bytes").max <= 0)

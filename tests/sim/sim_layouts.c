@@ -493,13 +493,23 @@ struct loads {
     uint64_t total;
 };
 
+/* With the header and the padding. Footers are too small to matter. */
+static uint64_t average_record_bytes(const struct volume *volume, uint64_t block_bytes)
+{
+    enum { PAGE_BYTES = 4096 };
+    uint64_t pages = (block_bytes + PAGE_BYTES - 1) / PAGE_BYTES;
+    uint64_t parity_pages = (pages + volume->data_shards - 1) / volume->data_shards;
+    return PAGE_BYTES +
+           (pages + volume->parity_shards * parity_pages) * PAGE_BYTES / width_of(volume);
+}
+
 static struct loads measure_loads(struct layout_oracle *oracle, const struct committed *state)
 {
     struct loads loads = {.state = state,
                           .slot_bytes = mem_alloc_array(state->volume_count + 1, sizeof(uint64_t))};
     for (uint32_t i = 0; i < state->block_count; i++) {
         const struct volume *holder = holder_of(oracle, state, state->blocks[i].id);
-        uint64_t bytes = state->blocks[i].bytes / holder->data_shards;
+        uint64_t bytes = average_record_bytes(holder, state->blocks[i].bytes);
         loads.slot_bytes[holder - state->volumes] += bytes;
         for (unsigned slot = 0; slot < width_of(holder); slot++) {
             const struct drive_view *drive = drive_of(oracle, &holder->slots[slot]);

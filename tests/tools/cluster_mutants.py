@@ -365,7 +365,7 @@ MUTANTS = (
            "row->volume.sealed ? VOLUME_SEALED : VOLUME_OPEN", "VOLUME_OPEN", ("test_state_volume",)),
     Mutant("volume-retires-under-a-lease", "meta/state/state_volume.c", "is_unused && change_empty(change, &leases);",
            "is_unused && (change_empty(change, &leases) || true);", ("test_state_volume",)),
-    Mutant("split-counts-blocks-twice", "meta/state/state_volume_size.c", "subtract(donor, row);", "",
+    Mutant("split-counts-blocks-twice", "meta/state/state_volume_size.c", "subtract(&donor->size, row.size);", "",
            ("test_state_volume",)),
     Mutant("host-removed-with-slots", "meta/state/state_removal.c", "if (volume_uses(&row.volume, drives))",
            "if (false && volume_uses(&row.volume, drives))", ("test_state_removal",)),

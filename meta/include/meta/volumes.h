@@ -65,14 +65,51 @@ enum err meta_volume_changes(struct io *io, struct meta_client *client, uint64_t
 
 /* --- sizes --- */
 
+enum { VOLUME_PADDING_UNIT_BYTES = 4096 }; /* drives pad a block to a multiple of this */
+
+/* The padded size of `blocks` equally large blocks that have `bytes` in all. */
+static inline uint64_t volume_padded_bytes(uint64_t bytes, uint64_t blocks)
+{
+    uint64_t unit = blocks * VOLUME_PADDING_UNIT_BYTES;
+    return unit > 0 ? (bytes + unit - 1) / unit * unit : 0;
+}
+
 /* The live blocks of a range, each counted once, without parity. */
 struct volume_size {
     uint64_t bytes, blocks;
     uint64_t saved_bytes; /* by compression: the plaintext is so much longer than `bytes` */
+    /* The same two with each block padded. Estimated where the counters predate them. */
+    uint64_t padded_bytes, padded_saved_bytes;
     bool exact;   /* false: an estimate until meta_volume_count has finished; it is not empty */
     bool counted; /* counters cover the range, so meta_volume_count has nothing to do */
     bool partial; /* a key range is unavailable; `bytes` is the share of the others */
 };
+
+/* Set the padded sizes as if all blocks were equally large. */
+static inline void volume_size_estimate_padding(struct volume_size *size)
+{
+    size->padded_bytes = volume_padded_bytes(size->bytes, size->blocks);
+    size->padded_saved_bytes =
+        volume_padded_bytes(size->bytes + size->saved_bytes, size->blocks) - size->padded_bytes;
+}
+
+/* Add the numbers of `part`; the flags stay. */
+static inline void volume_size_merge(struct volume_size *size, struct volume_size part)
+{
+    size->bytes += part.bytes;
+    size->blocks += part.blocks;
+    size->saved_bytes += part.saved_bytes;
+    size->padded_bytes += part.padded_bytes;
+    size->padded_saved_bytes += part.padded_saved_bytes;
+}
+
+/* The numbers of one block. */
+static inline struct volume_size volume_size_of_block(uint64_t bytes, uint64_t saved_bytes)
+{
+    struct volume_size size = {.bytes = bytes, .blocks = 1, .saved_bytes = saved_bytes};
+    volume_size_estimate_padding(&size);
+    return size;
+}
 
 /* The sizes of `count` ranges, at a bounded cost for each. Small ranges are always exact. */
 enum err meta_volume_sizes(struct io *io, struct meta_client *client,

@@ -1,5 +1,6 @@
 /* What a change of the cluster would cost, and whether it can be carried out: the arithmetic behind
- * --dry-run and behind refusals. Nothing is changed. */
+ * --dry-run and behind refusals. Nothing is changed. Sizes are space on the drives, with the
+ * headers and padding of records. */
 #pragma once
 #include "storaged/server.h"
 #include "storaged/tiers.h"
@@ -61,8 +62,8 @@ struct storage_estimate {
      * else of class 0. Fast drives count up to where they overflow. Zeros: no such tier. */
     struct storage_outlook tiers[TIER_COUNT];
     struct storage_usage usage;
-    uint64_t move_bytes;     /* shards copied or rebuilt on other drives */
-    uint64_t reencode_bytes; /* shards written with another profile */
+    uint64_t move_bytes;     /* payload of shards copied or rebuilt on other drives */
+    uint64_t reencode_bytes; /* payload of shards written with another profile */
     enum estimate_verdict verdict;
     /* "cause; remedy" with the numbers, to follow "cannot X: ". Empty for ESTIMATE_OK. */
     char refusal[ESTIMATE_TEXT_BYTES];

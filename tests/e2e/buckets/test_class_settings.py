@@ -8,8 +8,8 @@ import shutil
 import pytest
 from helpers.admin_api import admin, checked_call
 from helpers.backups import schedule
-from helpers.classes import LOG, classes, compressed_bytes, with_bucket, with_tiers
-from helpers.drives import await_state, directories_of
+from helpers.classes import LOG, classes, compressed_bytes, saving, with_bucket, with_tiers
+from helpers.drives import await_state, directories_of, drives_of
 from helpers.errors import error_of
 from helpers.objects import read
 from helpers.problems import assert_problems, gauges
@@ -59,7 +59,7 @@ def test_the_saved_space_is_that_of_what_is_stored_now(new_server):
     def saves(expected):
         return eventually(lambda: checked_call(server, "GET", "/capacity")["saved_bytes"] == expected, 30)
 
-    saved = len(LOG) - compressed_bytes(server, "a")
+    saved = saving(len(LOG), compressed_bytes(server, "a"))
     compressed_bytes(server, "b")
     s3.copy_object(Bucket="logs", Key="shared", CopySource="logs/a")
     assert saves(2 * saved)
@@ -130,7 +130,7 @@ def test_an_upgraded_store_stays_uncompressed_after_losing_its_metadata(new_serv
     with_bucket(server)
     assert compressed_bytes(server, "upgraded") is None
     admin(server, "classes", "set", "GLACIER", "--compression", "on")
-    saved = len(LOG) - compressed_bytes(server, "own", StorageClass="GLACIER")
+    saved = saving(len(LOG), compressed_bytes(server, "own", StorageClass="GLACIER"))
     schedule(server, tmp_path)
     admin(server, "backup", "now")
     server.stop()
@@ -148,7 +148,7 @@ def test_the_setting_and_the_figures_reach_every_host(new_role_cluster):
         host.flags.append(f"--fast-drive={host.log_path.parent}/fast-{number}")
     first, *_, gateway = cluster.start().hosts
     gateway.client().create_bucket(Bucket="logs")
-    saved = len(LOG) - compressed_bytes(gateway, "new")
+    saved = saving(len(LOG), compressed_bytes(gateway, "new"))
     assert eventually(
         lambda: sum(one.metrics().get("shale_compression_saved_bytes", 0) for one in cluster.hosts) == saved, 60
     )
@@ -175,7 +175,9 @@ def test_the_status_describes_each_tier(new_server, tmp_path):
     assert eventually(lambda: checked_call(server, "GET", "/capacity")["tiers"]["fast"]["used_bytes"] > 0, 30)
     tiers = checked_call(server, "GET", "/capacity")["tiers"]
     assert [(tier["drives"], tier["profile"]) for tier in tiers.values()] == [(4, "2+2"), (2, "1+1")]
-    assert tiers["fast"]["used_bytes"] == pytest.approx(tiers["ordinary"]["used_bytes"], abs=4)
+    for name, tier in tiers.items():  # half of each tier is parity
+        held = sum(one["live_bytes"] for one in drives_of(server).values() if one["fast"] == (name == "fast"))
+        assert tier["used_bytes"] == pytest.approx(held / 2, abs=1024)
     assert checked_call(server, "GET", "/cluster")["redundancy"]["data"]["tolerates"]["drives"] == 1
     status = admin(server, "status")
     assert re.search(r"^fast .* usable with the profile 1\+1$", status, re.M)

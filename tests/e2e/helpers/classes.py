@@ -1,5 +1,6 @@
 """Servers with compressed objects and fast drives."""
 
+import math
 import re
 
 from helpers.admin_api import admin, checked_call
@@ -24,6 +25,11 @@ def compressed_bytes(server, key, **more):
 def with_bucket(server):
     server.start().client().create_bucket(Bucket="logs")
     return server
+
+
+def saving(plain_bytes, stored_bytes):
+    """What compression saves on a drive, which stores whole pages."""
+    return (math.ceil(plain_bytes / 4096) - math.ceil(stored_bytes / 4096)) * 4096
 
 
 def with_tiers(new_server, disks, ssds, profile):

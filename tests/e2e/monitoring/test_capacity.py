@@ -1,11 +1,14 @@
 """The status and the usage say where the space is."""
 
 import json
+import random
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from helpers.bodies import incompressible
 from helpers.clocks import LIBRARY, set_clock
+from helpers.drives import directories_of, drives_of
 from helpers.replicating import admin
 from helpers.wire import eventually
 
@@ -20,6 +23,52 @@ def test_the_capacity_excludes_parity(new_server, tmp_path):
     assert eventually(lambda: re.search(line, admin(server, "status"), re.M), 60), admin(server, "status")
     raw = sum(drive["total_bytes"] for drive in json.loads(server.admin("/drives")[1])["drives"])
     assert 6 * MIB < json.loads(server.admin("/capacity")[1])["usable_bytes"] < raw * 2 / 3
+
+
+def capacity(server):
+    return json.loads(server.admin("/capacity")[1])
+
+
+def held_bytes(server):
+    return sum(drive["live_bytes"] for drive in drives_of(server).values())
+
+
+def store(server, bodies):
+    s3 = server.client()
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda body: s3.put_object(Bucket="data", Key=random.randbytes(8).hex(), Body=body), bodies))
+
+
+def test_small_compressed_objects_count_with_their_headers_and_padding(new_server, tmp_path):
+    server = new_server(directories_of(tmp_path, 6), ["--redundancy", "2+1"]).start()
+    server.client().create_bucket(Bucket="data")
+    store(server, [b"a reading " * 2000] * 30)
+    page_of_each = 30 * 4096
+    assert eventually(lambda: capacity(server)["saved_bytes"] == 4 * page_of_each, 30), capacity(server)
+    assert held_bytes(server) == 5 * page_of_each  # three headers, the data and the parity
+    for field in "used_bytes", "stored_bytes":
+        assert capacity(server)[field] == pytest.approx(5 * page_of_each * 2 / 3, abs=100)
+    assert re.search(r"^raw space used +600 KiB +1\.1 MiB$", admin(server, "redundancy", "set", "4+2", "--dry-run"), re.M)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(("data", "parity"), [(1, 0), (4, 2)])
+def test_the_used_space_is_within_a_tenth_of_what_the_drives_hold(new_server, tmp_path, data, parity):
+    server = new_server(directories_of(tmp_path, data + parity)).start()
+    server.client().create_bucket(Bucket="data")
+
+    def is_close():
+        return capacity(server)["used_bytes"] * (data + parity) / data == pytest.approx(held_bytes(server), rel=0.1)
+
+    # Each step outweighs those before it. The first shrinks to just over one page on average.
+    for bodies in (
+        [incompressible(500 + 100 * i).ljust(20_000) for i in range(76)],
+        [incompressible(20_000)] * 100,
+        [incompressible(300_000)] * 30,
+        [incompressible(20_000_000)] * 2,
+    ):
+        store(server, bodies)
+        assert eventually(is_close, 30), (capacity(server), held_bytes(server))
 
 
 @pytest.mark.skipif(LIBRARY is None, reason="needs libfaketime")

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from helpers import gcs, sites, snapshots
 from helpers.bodies import KINDS, compressible, incompressible, mixed
+from helpers.classes import saving
 from helpers.commands import admin
 from helpers.damage import flip
 from helpers.encryption import MODES
@@ -244,7 +245,7 @@ def test_reencoding_and_a_rename_across_key_ranges(new_server, tmp_path):
         return json.loads(server.admin("/capacity")[1]).get("saved_bytes")
 
     sizes = [json.loads(server.admin(f"/where?bucket=data&key={key}")[1]).get("compressed_bytes") for key in bodies]
-    saved = sum(len(body) - size for body, size in zip(bodies.values(), sizes, strict=True) if size)
+    saved = sum(saving(len(body), size) for body, size in zip(bodies.values(), sizes, strict=True) if size)
     assert saved > 0 and eventually(lambda: saved_bytes() == saved, 30), (saved_bytes(), saved)
     split(server, "data", "w")
     assert eventually(lambda: saved_bytes() == saved, 30), (saved_bytes(), saved)

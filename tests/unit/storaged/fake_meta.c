@@ -280,8 +280,8 @@ enum err meta_volume_sizes(struct io *io, struct meta_client *client,
             const struct block_ref *ref = &client->server->live[j];
             bool inside = ref->id.volume == ranges[i].origin &&
                           ref->id.sequence >= ranges[i].from && ref->id.sequence < ranges[i].to;
-            out_sizes[i].bytes += inside ? ref->bytes : 0;
-            out_sizes[i].blocks += inside;
+            if (inside)
+                volume_size_merge(&out_sizes[i], volume_size_of_block(ref->bytes, 0));
         }
     }
     return OK;

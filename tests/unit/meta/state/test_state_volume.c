@@ -189,12 +189,14 @@ static void check_size(struct world *world, struct volume_range range)
     MUST(meta_volume_blocks, range.origin, range.from, 16384, &page);
     for (uint32_t i = 0; i < page->count && page->blocks[i].id.sequence < range.to; i++) {
         expected.bytes += page->blocks[i].bytes;
+        expected.padded_bytes += (page->blocks[i].bytes + 4095) / 4096 * 4096;
         expected.blocks++;
     }
     struct volume_size size = size_of(world, range);
     assert_true(size.exact);
     assert_int_equal(size.bytes, expected.bytes);
     assert_int_equal(size.blocks, expected.blocks);
+    assert_int_equal(size.padded_bytes, expected.padded_bytes);
 }
 
 /* Objects change on both sides of the count's position between its steps. */
@@ -238,6 +240,34 @@ static void sizes_equal_a_recount_while_ranges_are_counted_and_split(void **stat
     check_size(world, all);
 }
 
+static void older_counters_are_replaced_by_those_with_padding(void **state)
+{
+    struct world *world = *state;
+    struct volume_range all = volume_range(&world->volume);
+    assert_int_equal(put(world, "a", 3, 10), OK);
+    assert_int_equal(put(world, "b", 3, 10), OK);
+    for (uint32_t i = 0; i < 40; i++) {
+        AUTO_STRING key = mem_format("%u", i);
+        assert_int_equal(put(world, key, 64, i % 2 == 0 ? 100 : 4100), OK);
+    }
+    struct volume_range few = {all.origin, 0, world->lease.from + 10};
+    while (!size_of(world, all).counted)
+        MUST(meta_volume_count, all);
+    MUST(meta_volume_count, few);
+    struct volume_size size = size_of(world, all);
+    assert_int_equal(size.padded_bytes, size.blocks * 4096); /* by the average */
+
+    MUST(meta_feature_level_raise, FEATURE_PADDED_SIZES);
+    assert_false(size_of(world, all).counted);
+    assert_int_equal(size_of(world, all).bytes, size.bytes);
+    check_size(world, few);
+    count_under_load(world, all, "a");
+    truncate_object(world, "39");
+    check_size(world, all);
+    count_under_load(world, (struct volume_range){all.origin, 0, world->lease.from + 100}, "b");
+    check_size(world, all);
+}
+
 static void a_block_counts_once_from_its_staging_to_its_last_referrer(void **state)
 {
     struct world *world = *state;
@@ -264,14 +294,14 @@ static void a_block_counts_once_from_its_staging_to_its_last_referrer(void **sta
     assert_int_equal(size_of(world, all).blocks, 0);
 }
 
-/* One framed block of 100 bytes for 1000, which is staged first if `is_staged`. */
-static uint64_t put_framed(struct world *world, const char *key, bool is_staged)
+/* One framed block of 100 bytes for `bytes`, which is staged first if `is_staged`. */
+static uint64_t put_framed(struct world *world, const char *key, uint32_t bytes, bool is_staged)
 {
     struct block_ref ref = block_next(world, 100);
     ref.framed = true;
     struct object_put object = {.bucket_id = world->bucket_id,
                                 .key = slice_of_text(key),
-                                .bytes = 1000,
+                                .bytes = bytes,
                                 .blocks = &ref,
                                 .leases = &world->lease,
                                 .block_count = 1};
@@ -289,13 +319,13 @@ static void a_saving_counts_once_and_as_long_as_its_block(void **state)
     MUST(meta_feature_level_raise, FEATURE_COMPRESSION);
     struct object_copy copy = {.source_bucket_id = world->bucket_id,
                                .source_key = SLICE_LITERAL("source"),
-                               .source_stamp = put_framed(world, "source", false),
+                               .source_stamp = put_framed(world, "source", 1000, false),
                                .bucket_id = world->bucket_id,
                                .key = SLICE_LITERAL("copy")};
     assert_int_equal(size_of(world, all).saved_bytes, 900); /* by a scan */
     MUST(meta_volume_count, all);
     assert_true(size_of(world, all).counted);
-    (void)put_framed(world, "staged", true);
+    (void)put_framed(world, "staged", 1000, true);
     assert_int_equal(put(world, "plain", 2, 500), OK);
     struct object_written written;
     MUST(meta_object_copy, &copy, &written);
@@ -315,6 +345,22 @@ static void a_saving_counts_once_and_as_long_as_its_block(void **state)
     assert_int_equal(meta_holds_disable(NULL, world->client), OK);
     assert_int_equal(size_of(world, all).saved_bytes, 0);
     assert_int_equal(size_of(world, all).bytes, 1000);
+}
+
+static void a_padded_saving_is_whole_pages(void **state)
+{
+    struct world *world = *state;
+    struct volume_range all = volume_range(&world->volume);
+    MUST(meta_feature_level_raise, FEATURE_PADDED_SIZES);
+    MUST(meta_volume_count, all);
+    (void)put_framed(world, "same page", 1000, false);
+    assert_int_equal(size_of(world, all).padded_saved_bytes, 0);
+    (void)put_framed(world, "direct", 4097, false);
+    (void)put_framed(world, "staged", 8193, true);
+    assert_int_equal(size_of(world, all).padded_bytes, 3 * 4096);
+    assert_int_equal(size_of(world, all).padded_saved_bytes, 3 * 4096);
+    truncate_object(world, "staged");
+    assert_int_equal(size_of(world, all).padded_saved_bytes, 4096);
 }
 
 /* --- the map --- */
@@ -393,8 +439,10 @@ int main(void)
         TEST(a_recovery_hold_keeps_empty_volumes),
         TEST(exactly_the_removed_volumes_have_tombstones),
         TEST(sizes_equal_a_recount_while_ranges_are_counted_and_split),
+        TEST(older_counters_are_replaced_by_those_with_padding),
         TEST(a_block_counts_once_from_its_staging_to_its_last_referrer),
         TEST(a_saving_counts_once_and_as_long_as_its_block),
+        TEST(a_padded_saving_is_whole_pages),
         TEST(the_feed_reports_each_change_or_that_it_cannot),
         TEST(custom_class_names_keep_their_ids),
     };

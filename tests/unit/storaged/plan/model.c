@@ -15,6 +15,7 @@ struct model *model_new(uint64_t seed)
 {
     struct model *model = mem_new(struct model);
     model->random = seed * UINT64_C(0x9e3779b97f4a7c15) | 1;
+    model->block_bytes = MODEL_BLOCK_BYTES;
     model->cluster = (struct plan_cluster){.drives = model->drives,
                                            .running = model->running,
                                            .is_stable = true,
@@ -96,19 +97,30 @@ static struct storage_policy derive(struct model *model, bool counts_lost)
     return policy_derive(&model->layout);
 }
 
-static void add_loads(uint64_t *loads, const struct plan_placement *placement, uint32_t slots,
-                      uint64_t bytes)
+static void set_bytes(const struct model *model, struct plan_volume *volume, uint64_t bytes)
 {
+    volume->bytes = bytes;
+    volume->blocks = (bytes + model->block_bytes - 1) / model->block_bytes;
+    volume->padded_bytes = volume->blocks * ((model->block_bytes + 4095) / 4096 * 4096) -
+                           (volume->blocks * model->block_bytes - bytes) / 4096 * 4096;
+}
+
+static void add_loads(const struct model *model, uint64_t *loads,
+                      const struct plan_placement *placement, uint32_t slots, uint64_t bytes)
+{
+    struct plan_volume part = {0};
+    set_bytes(model, &part, bytes);
     for (unsigned slot = 0; slot < plan_width(placement->profile); slot++)
         loads[placement->drives[slot]] +=
-            (slots >> slot & 1) * slot_bytes(bytes, placement->profile);
+            (slots >> slot & 1) * plan_footprint(&part, placement->profile).slot_bytes;
 }
 
 static void sum_loads(const struct model *model, uint64_t out_loads[MODEL_DRIVES_MAX])
 {
     memcpy(out_loads, model->foreign_bytes, sizeof model->foreign_bytes);
     for (uint32_t i = 0; i < model->cluster.volume_count; i++)
-        add_loads(out_loads, &model->volumes[i].placement, UINT32_MAX, model->volumes[i].bytes);
+        add_loads(model, out_loads, &model->volumes[i].placement, UINT32_MAX,
+                  model->volumes[i].bytes);
 }
 
 static void update_room(struct model *model)
@@ -148,12 +160,6 @@ void model_refresh(struct model *model)
 
 /* --- volumes --- */
 
-static void set_bytes(struct plan_volume *volume, uint64_t bytes)
-{
-    volume->bytes = bytes;
-    volume->blocks = (bytes + MODEL_BLOCK_BYTES - 1) / MODEL_BLOCK_BYTES;
-}
-
 static void add_volume(struct model *model, uint8_t storage_class,
                        const struct plan_placement *placement, uint64_t bytes)
 {
@@ -168,7 +174,7 @@ static void add_volume(struct model *model, uint8_t storage_class,
     struct plan_volume *volume = &model->volumes[model->cluster.volume_count++];
     *volume = (struct plan_volume){
         .id = ++model->next_id, .placement = *placement, .storage_class = storage_class};
-    set_bytes(volume, bytes);
+    set_bytes(model, volume, bytes);
 }
 
 void model_write(struct model *model, unsigned count, uint64_t bytes, bool varies)
@@ -271,8 +277,8 @@ static void start_job(struct model *model, struct plan_job job)
     check_drives(model, &job);
     check_tolerance(model, &job);
     if (job.action == PLAN_REENCODE && job.bytes < volume->bytes) {
-        uint64_t blocks = job.bytes / MODEL_BLOCK_BYTES; /* a range consists of whole blocks */
-        job.bytes = (blocks > 0 ? blocks : 1) * MODEL_BLOCK_BYTES;
+        uint64_t blocks = job.bytes / model->block_bytes; /* a range consists of whole blocks */
+        job.bytes = (blocks > 0 ? blocks : 1) * model->block_bytes;
         job.bytes = job.bytes < volume->bytes ? job.bytes : volume->bytes;
     }
     assert_true(model->cluster.running_count < MODEL_RUNNING_MAX);
@@ -286,7 +292,7 @@ static void check_space(const struct model *model)
     uint64_t loads[MODEL_DRIVES_MAX];
     sum_loads(model, loads);
     for (uint32_t i = 0; i < model->cluster.running_count; i++)
-        add_loads(loads, &model->running[i].placement, model->running[i].slots,
+        add_loads(model, loads, &model->running[i].placement, model->running[i].slots,
                   model->running[i].bytes);
     for (uint32_t i = 0; i < model->cluster.drive_count; i++)
         assert_true(loads[i] <= model->drives[i].capacity_bytes);
@@ -318,7 +324,7 @@ static void finish_job(struct model *model, uint32_t index)
     }
     if (job.action == PLAN_REENCODE) {
         add_volume(model, model->volumes[job.volume].storage_class, &job.placement, job.bytes);
-        set_bytes(&model->volumes[job.volume], model->volumes[job.volume].bytes - job.bytes);
+        set_bytes(model, &model->volumes[job.volume], model->volumes[job.volume].bytes - job.bytes);
         model->largest_range = job.bytes > model->largest_range ? job.bytes : model->largest_range;
     }
     if (job.action == PLAN_RETIRE)
@@ -368,8 +374,24 @@ void model_reset_counts(struct model *model)
 
 uint64_t model_drive_bytes(const struct model *model, uint32_t drive)
 {
-    return model->drives[drive].capacity_bytes - model->drives[drive].room_bytes -
-           model->foreign_bytes[drive];
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < model->cluster.volume_count; i++) {
+        const struct plan_volume *volume = &model->volumes[i];
+        for (unsigned slot = 0; slot < plan_width(volume->placement.profile); slot++) {
+            if (volume->placement.drives[slot] == drive)
+                bytes += slot_bytes(volume->bytes, volume->placement.profile);
+        }
+    }
+    return bytes;
+}
+
+uint64_t model_used_bytes(const struct model *model)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < model->cluster.drive_count; i++)
+        bytes +=
+            model->drives[i].capacity_bytes - model->drives[i].room_bytes - model->foreign_bytes[i];
+    return bytes;
 }
 
 uint64_t model_host_bytes(const struct model *model, uint64_t host)

@@ -19,6 +19,7 @@ struct model {
     uint32_t volume_capacity;
     struct plan plan; /* of the last round */
     uint64_t random, next_id;
+    uint64_t block_bytes;  /* of all volumes */
     uint8_t storage_class; /* that model_write uses; 0 or 1 */
 
     /* Since model_reset_counts. */
@@ -51,10 +52,12 @@ void model_round(struct model *model);
 void model_run(struct model *model);
 void model_reset_counts(struct model *model);
 
-/* The bytes of the shards on a drive, on a host, and on all. */
+/* The payload of the shards on a drive, on a host, and on all. */
 uint64_t model_drive_bytes(const struct model *model, uint32_t drive);
 uint64_t model_host_bytes(const struct model *model, uint64_t host);
 uint64_t model_stored_bytes(const struct model *model);
+/* The space that all shards take. */
+uint64_t model_used_bytes(const struct model *model);
 /* All bytes that jobs have written. */
 uint64_t model_written(const struct model *model);
 /* What the shards of a placement tolerate, without those on lost drives. */

@@ -554,7 +554,7 @@ static void small_writes_are_not_moved_to_offset_a_large_block(void **state)
     model_add_hosts(model, 7, 2, TIB, 0);
     model_write(model, 1, 64 * MIB, false);
     model->volumes[0].blocks = 1;
-    model_write(model, 10, MIB / 4, false);
+    model_write(model, 10, MIB / 8, false);
     model_run(model);
     assert_int_equal(model->jobs, 0);
     assert_true(plan_is_finished(&model->plan));
@@ -562,12 +562,23 @@ static void small_writes_are_not_moved_to_offset_a_large_block(void **state)
 
 /* --- little space --- */
 
+/* Other files take the rest of each drive. */
+static void leave_room(struct model *model, uint64_t bytes)
+{
+    for (uint32_t i = 0; i < model->cluster.drive_count; i++) {
+        assert_true(model->drives[i].room_bytes >= bytes);
+        model->foreign_bytes[i] = model->drives[i].room_bytes - bytes;
+    }
+    model_refresh(model);
+}
+
 static void a_nearly_full_cluster_proceeds_in_small_ranges(void **state)
 {
     (void)state;
     AUTO(model) model = model_new(1);
     model_add_hosts(model, 4, 1, 10 * GIB, 0);
-    model_write(model, 4, (20 * GIB - 8 * MIB) / 4, false); /* 4 MiB are left on each drive */
+    model_write(model, 4, 5030 * MIB, false);
+    leave_room(model, 4 * MIB);
     model_add_hosts(model, 2, 1, 10 * GIB, 0);
     model_run(model);
     assert_all_have(model, 4, 2);
@@ -579,7 +590,8 @@ static void full_drives_are_relieved_before_their_data_is_reencoded(void **state
     (void)state;
     AUTO(model) model = model_new(1);
     model_add_hosts(model, 3, 1, GIB, 0);
-    model_write(model, 16, 2 * GIB / 16, false);
+    model_write(model, 16, 125 * MIB, false);
+    leave_room(model, 0);
     model_add_hosts(model, 3, 1, GIB, 0);
     model_run(model);
     assert_all_have(model, 4, 2);
@@ -735,7 +747,7 @@ static void the_estimate_of_a_removal_comes_true(void **state)
         assert_in_range(estimate.after.usable_bytes, usable - MIB, usable + MIB);
         model_run(model);
         assert_all_have(model, profile.data_shards, 2);
-        uint64_t stored = model_stored_bytes(model);
+        uint64_t stored = model_used_bytes(model);
         assert_in_range(estimate.after.stored_bytes, stored - MIB, stored + MIB);
         assert_in_range(estimate.move_bytes + estimate.reencode_bytes, model_written(model) - MIB,
                         model_written(model) + MIB);
@@ -750,7 +762,7 @@ static void a_removal_is_refused_with_the_arithmetic(void **state)
     model_write(full, 30, GIB, false);
     struct storage_estimate estimate = estimate_removal(full, 2, false);
     assert_int_equal(estimate.verdict, ESTIMATE_NO_SPACE);
-    assert_non_null(strstr(estimate.refusal, "would take 60.0 GiB with 2+2, of which 4 drives on 4 "
+    assert_non_null(strstr(estimate.refusal, "would take 61.1 GiB with 2+2, of which 4 drives on 4 "
                                              "hosts can hold 40.0 GiB"));
 
     AUTO(model) few = settled_cluster(1, 4, 10, GIB);
@@ -809,6 +821,31 @@ static void a_smaller_profile_that_needs_a_full_drive_is_refused(void **state)
     model->cluster.targets[0].parity_min = 1;
     plan_round(&model->cluster, &model->plan);
     assert_blocked(model, "the fullest is /mnt/full");
+}
+
+/* A block of one page takes five pages with 2+1, and nine with 4+2. */
+static void tiny_blocks_are_judged_by_their_records(void **state)
+{
+    (void)state;
+    enum { BLOCK_BYTES = 512, VOLUMES = 20, BLOCKS = 2000 };
+    const uint64_t page_of_each = (uint64_t)VOLUMES * BLOCKS * 4096;
+    for (unsigned pages = 8; pages <= 12; pages += 4) {
+        AUTO(model) model = model_new(1);
+        model->block_bytes = BLOCK_BYTES;
+        model->layout.profiles[0] = (struct redundancy){2, 1};
+        model_add_hosts(model, 1, 6, pages * page_of_each / 6, 0);
+        model_write(model, VOLUMES, (uint64_t)BLOCKS * BLOCK_BYTES, false);
+        struct storage_estimate estimate = estimate_profile(model, (struct redundancy){4, 2});
+        assert_in_range(estimate.before.stored_bytes, 5 * page_of_each, 5 * page_of_each + 100);
+        assert_int_equal(estimate.after.stored_bytes, 9 * page_of_each);
+        assert_int_equal(estimate.verdict, pages < 9 ? ESTIMATE_NO_SPACE : ESTIMATE_OK);
+
+        /* The model fails if a job overfills a drive. */
+        model->layout.profiles[0] = (struct redundancy){4, 2};
+        model_refresh(model);
+        model_run(model);
+        assert_int_equal(plan_is_finished(&model->plan), estimate.verdict == ESTIMATE_OK);
+    }
 }
 
 static void a_profile_that_cannot_be_spread_is_refused_with_the_limit(void **state)
@@ -886,6 +923,7 @@ int main(void)
         cmocka_unit_test(a_removal_is_refused_with_the_arithmetic),
         cmocka_unit_test(a_refusal_names_the_class_whose_setting_does_not_fit),
         cmocka_unit_test(a_smaller_profile_that_needs_a_full_drive_is_refused),
+        cmocka_unit_test(tiny_blocks_are_judged_by_their_records),
         cmocka_unit_test(a_profile_that_cannot_be_spread_is_refused_with_the_limit),
         cmocka_unit_test(an_offline_drive_does_not_inflate_the_capacity),
         cmocka_unit_test(the_remaining_work_excludes_what_jobs_have_written),

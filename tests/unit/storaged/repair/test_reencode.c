@@ -86,7 +86,8 @@ static uint64_t start_job(struct io *io, struct node *node, unsigned index,
                                        .parity_shards = profile.parity_shards};
     assert_int_equal(meta_volume_seal(io, node->meta, request.source, &volume), OK);
     assert_int_equal(meta_lease_close_volume(io, node->meta, request.source), OK);
-    assert_int_equal(reencode_choose_end(io, storage, &volume, bytes, &request.end, &bytes), OK);
+    struct reencode_limits limits = {bytes, UINT64_MAX, profile};
+    assert_int_equal(reencode_choose_end(io, storage, &volume, limits, &request.end, &bytes), OK);
     for (uint32_t i = atomic_load(&storage->target_count), slot = 0; i-- > 0;) {
         if (target_is_ok(storage->targets[i]) && storage->targets[i]->host != spared_host)
             request.slots[slot++] = storage->targets[i]->id;

@@ -18,8 +18,6 @@
 #include "waiting_listener.h"
 
 #include <inttypes.h>
-#include <sys/stat.h>
-#include <sys/statvfs.h>
 
 enum { WORKERS = 8, RETRIES = 8, METADATA_BYTES_PER_VERSION = 1024 };
 #define SIZE(bytes) table_size(bytes, (char[TABLE_SIZE_BYTES]){0})
@@ -56,26 +54,6 @@ static const char *find_master_key(const struct server_options *options)
     return NULL;
 }
 
-static double space_share_of(char *const *paths, uint32_t count)
-{
-    dev_t devices[OPTIONS_DIRECTORIES_MAX] = {0};
-    double distinct = 0, all = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        struct stat status;
-        struct statvfs space;
-        if (stat(paths[i], &status) != 0 || statvfs(paths[i], &space) != 0)
-            continue;
-        devices[i] = status.st_dev;
-        uint32_t first = 0;
-        while (devices[first] != status.st_dev)
-            first++;
-        double bytes = (double)space.f_bavail * (double)space.f_frsize;
-        distinct += first == i ? bytes : 0;
-        all += bytes;
-    }
-    return all > 0 ? distinct / all : 1;
-}
-
 enum err startup_import_open(struct startup_import *startup, const struct server_options *options)
 {
     startup->options = options;
@@ -85,7 +63,6 @@ enum err startup_import_open(struct startup_import *startup, const struct server
     char *paths[OPTIONS_DIRECTORIES_MAX];
     for (uint32_t i = 0; i < options->directory_count; i++)
         paths[i] = drive_path_data_directory(options->directories[i]);
-    startup->space_share = space_share_of(paths, options->directory_count);
     AUTO_STRING cause = NULL;
     enum err err =
         drive_source_open(&startup->drives, (const char *const *)paths, options->directory_count,
@@ -280,8 +257,7 @@ static enum err check_space(struct io *io, const struct attempt *attempt,
     double used = now->capacity_bytes > now->stored_bytes
                       ? (double)now->stored_bytes / (double)now->capacity_bytes
                       : 1;
-    uint64_t room =
-        (uint64_t)((double)now->usable_bytes * (1 - used) * attempt->startup->space_share);
+    uint64_t room = (uint64_t)((double)now->usable_bytes * (1 - used));
     /* Without parity, a block has a header for each data shard, and up to a page of padding. */
     uint64_t framing = needs->large * (now->profile.data_shards + 1u) * VOLUME_PADDING_UNIT_BYTES;
     uint64_t needed = needs->bytes + framing + needs->copied * METADATA_BYTES_PER_VERSION;

@@ -17,7 +17,6 @@ struct startup_import {
     struct drive_source drives;
     struct service source;
     uint64_t expected_bytes;
-    double space_share; /* below 1 if directories report the free space of the same file system */
 };
 
 /* Decide whether to import, and open MinIO's drives. Blocks, so call it before the reactors start.

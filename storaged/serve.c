@@ -420,6 +420,7 @@ static struct wire_drive describe(const struct target *target)
         .reserve_bytes = atomic_load(&target->health->space->reserve_bytes),
         .load = atomic_load(&target->load),
         .block_bytes_max = target->block_bytes_max,
+        .file_system = target->file_system,
     };
     name_drive(&drive, target->name);
     return drive;
@@ -470,6 +471,8 @@ static enum err list_drives(struct io *io, const struct request *request)
         drives->of[i].serves = false;
     struct codec codec = codec_writer(&request->answer->head);
     wire_drives_walk(&codec, drives);
+    if (!wants_failed && hosts_tells_file_systems(storage))
+        wire_file_systems_walk(&codec, drives);
     if (slice_equal(request->arrival->head, WIRE_WANTS_STATES))
         bytes_append(&request->answer->head, slice_of(states, drives->count));
     return OK;

@@ -4,6 +4,7 @@
 #include "admin_columns.h"
 #include "admin_handlers.h"
 #include "admin_show_health.h"
+#include "admin_show_shared.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "s3/json_fields.h"
@@ -268,7 +269,7 @@ static void show_rebalance_step(const json_t *cluster, const json_t *rebalance, 
 
 struct drives_sum {
     uint64_t count, ok, with_errors;
-    uint64_t size_bytes;              /* of the drives for data */
+    uint64_t size_bytes;              /* of the file systems for data */
     uint64_t total_bytes, free_bytes; /* of those that have reported their use */
     bool lacks_size;
 };
@@ -309,9 +310,10 @@ static void add_drives(const json_t *list, const char *host, struct table *table
         sum->ok += strcmp(state, "ok") == 0 || strcmp(state, "draining") == 0;
         bool metadata_only = is_set(drive, "metadata_only");
         sum->lacks_size |= !metadata_only && bytes == 0;
-        sum->size_bytes += metadata_only ? 0 : bytes;
-        sum->total_bytes += metadata_only ? 0 : total;
-        sum->free_bytes += metadata_only ? 0 : left;
+        uint64_t sharers = admin_count_sharers(list, index);
+        sum->size_bytes += metadata_only ? 0 : bytes / sharers;
+        sum->total_bytes += metadata_only ? 0 : total / sharers;
+        sum->free_bytes += metadata_only ? 0 : left / sharers;
         table_add(table, "%s", host != NULL ? host : text_of(drive, "host"));
         table_add(table, "%s", directory[0] != '\0' ? directory : "-");
         table_add(
@@ -587,6 +589,7 @@ static void show_summary(const json_t *answer, FILE *out)
         show_line("space", "UNKNOWN", out);
     show_capacity(json_object_get(answer, "capacity"), unlisted_hosts > 0 || sum.lacks_size, out);
     (void)show_assessments(cluster, true, out); /* the problems decide the exit status */
+    admin_show_shared(drives, json_object_get(cluster, "redundancy"), out);
     const char *moves = text_of(rebalance, "state");
     if (!is_repair_idle(cluster)) {
         fputs("repair  ", out);

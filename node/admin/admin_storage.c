@@ -20,11 +20,13 @@ static const char READS_ONLY[] =
 /* --- drives --- */
 
 static json_t *with_size(json_t *description, const struct storage *storage,
-                         const struct drive_id *id, uint64_t total_bytes)
+                         const struct drive_id *id, uint64_t total_bytes, uint32_t file_system)
 {
     uint64_t bytes = storage_drive_size(storage, id, total_bytes);
     (void)json_object_set_new(description, "size_bytes",
                               bytes > 0 ? admin_json_number(bytes) : json_null());
+    if (file_system != 0)
+        (void)json_object_set_new(description, "file_system", admin_json_number(file_system));
     return description;
 }
 
@@ -76,8 +78,9 @@ static void add_others(struct io *io, const struct storage *storage, json_t *ans
     json_t *list = json_array();
     qsort(drives, count, sizeof *drives, compare_others);
     for (uint32_t i = 0; i < count; i++)
-        (void)json_array_append_new(list, with_size(describe_other(&drives[i]), storage,
-                                                    &drives[i].id, drives[i].total_bytes));
+        (void)json_array_append_new(list,
+                                    with_size(describe_other(&drives[i]), storage, &drives[i].id,
+                                              drives[i].total_bytes, drives[i].file_system));
     (void)json_object_set_new(answer, "others", list);
     (void)json_object_set_new(answer, "unknown_hosts", admin_json_number(unknown));
 }
@@ -121,8 +124,9 @@ struct admin_result admin_list_drives(struct io *io, const struct admin_call *ca
     uint32_t count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
     json_t *list = json_array();
     for (uint32_t i = 0; i < count; i++)
-        (void)json_array_append_new(list, with_size(describe_drive(&drives[i]), storage,
-                                                    &drives[i].id, drives[i].total_bytes));
+        (void)json_array_append_new(
+            list, with_size(describe_drive(&drives[i]), storage, &drives[i].id,
+                            drives[i].total_bytes, storage_file_system(storage, &drives[i].id, 0)));
     json_t *answer = json_pack("{s:o}", "drives", list);
     if (node_cluster(call->node) != NULL)
         add_others(io, storage, answer);

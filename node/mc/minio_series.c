@@ -52,8 +52,19 @@ static uint64_t excess(uint64_t value, uint64_t limit)
     return value > limit ? value - limit : 0;
 }
 
+/* The drives for data on the file system of `drive`, which is one of them. */
+static uint32_t count_sharers(const struct other_drive *drives, uint32_t count,
+                              const struct other_drive *drive)
+{
+    uint32_t sharers = 1;
+    for (uint32_t i = 0; drive->file_system != 0 && i < count; i++)
+        sharers += &drives[i] != drive && drives[i].file_system == drive->file_system &&
+                   !drives[i].metadata_only && strcmp(drives[i].host, drive->host) == 0;
+    return sharers;
+}
+
 static void count_drive(const struct storage *storage, struct drive_totals *totals,
-                        const struct other_drive *drive)
+                        const struct other_drive *drive, uint32_t sharers)
 {
     bool is_online = drive->state == DRIVE_STATE_OK || drive->state == DRIVE_STATE_FULL ||
                      drive->state == DRIVE_STATE_DRAINING;
@@ -61,36 +72,35 @@ static void count_drive(const struct storage *storage, struct drive_totals *tota
     totals->offline += !is_online;
     if (drive->metadata_only)
         return;
-    totals->size_bytes += storage_drive_size(storage, &drive->id, drive->total_bytes);
-    totals->total_bytes += drive->total_bytes;
-    totals->free_bytes += drive->free_bytes;
-    totals->usable_bytes += excess(drive->total_bytes, drive->reserve_bytes);
+    totals->size_bytes += storage_drive_size(storage, &drive->id, drive->total_bytes) / sharers;
+    totals->total_bytes += drive->total_bytes / sharers;
+    totals->free_bytes += drive->free_bytes / sharers;
+    totals->usable_bytes += excess(drive->total_bytes, drive->reserve_bytes) / sharers;
     if (drive->state == DRIVE_STATE_OK || !is_online)
-        totals->available_bytes += excess(drive->free_bytes, drive->reserve_bytes);
+        totals->available_bytes += excess(drive->free_bytes, drive->reserve_bytes) / sharers;
 }
 
 static struct drive_totals count_drives(struct io *io, struct node *node)
 {
-    struct drive_totals totals = {0};
+    struct storage *storage = node_storage(node);
     struct drive_status own[STORAGE_DRIVES_MAX];
-    uint32_t count = storage_drives(io, node_storage(node), own, STORAGE_DRIVES_MAX);
+    uint32_t count = storage_drives(io, storage, own, STORAGE_DRIVES_MAX);
+    uint32_t others_max = node_cluster(node) != NULL ? STORAGE_OTHER_DRIVES_MAX : 0;
+    AUTO_FREE struct other_drive *drives = mem_alloc_array(count + others_max + 1, sizeof *drives);
     for (uint32_t i = 0; i < count; i++)
-        count_drive(node_storage(node), &totals,
-                    &(struct other_drive){.id = own[i].id,
-                                          .state = own[i].state,
-                                          .metadata_only = own[i].metadata_only,
-                                          .total_bytes = own[i].total_bytes,
-                                          .free_bytes = own[i].free_bytes,
-                                          .reserve_bytes = own[i].reserve_bytes});
-    if (node_cluster(node) == NULL)
-        return totals;
+        drives[i] = (struct other_drive){.id = own[i].id,
+                                         .file_system = storage_file_system(storage, &own[i].id, 0),
+                                         .state = own[i].state,
+                                         .metadata_only = own[i].metadata_only,
+                                         .total_bytes = own[i].total_bytes,
+                                         .free_bytes = own[i].free_bytes,
+                                         .reserve_bytes = own[i].reserve_bytes};
     uint32_t silent_hosts = 0; /* their drives are listed as they were last known */
-    AUTO_FREE struct other_drive *others =
-        mem_alloc_array(STORAGE_OTHER_DRIVES_MAX, sizeof *others);
-    count = storage_other_drives(io, node_storage(node), others, STORAGE_OTHER_DRIVES_MAX,
-                                 &silent_hosts);
+    if (others_max > 0)
+        count += storage_other_drives(io, storage, drives + count, others_max, &silent_hosts);
+    struct drive_totals totals = {0};
     for (uint32_t i = 0; i < count; i++)
-        count_drive(node_storage(node), &totals, &others[i]);
+        count_drive(storage, &totals, &drives[i], count_sharers(drives, count, &drives[i]));
     return totals;
 }
 

@@ -1,6 +1,7 @@
 /* See target.h. */
 #include "target.h"
 
+#include "base/compare.h"
 #include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -297,6 +298,21 @@ static struct target *add(struct storage *storage, struct target *target)
     return target;
 }
 
+static uint32_t number_file_system(const struct storage *storage, const struct drive *drive)
+{
+    uint32_t highest = 0;
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        const struct target *other = storage->targets[i];
+        if (other->drive == NULL)
+            continue;
+        /* Another disk may have got the device number of a released drive. */
+        if (!other->drive->is_released && other->health->space->pool == drive->health.space->pool)
+            return other->file_system;
+        highest = MAX(other->file_system, highest);
+    }
+    return highest + 1;
+}
+
 struct target *targets_add_drive(struct storage *storage, struct drive *drive)
 {
     const struct superblock *superblock = drive->superblock;
@@ -306,6 +322,7 @@ struct target *targets_add_drive(struct storage *storage, struct drive *drive)
         assert(target->drive->is_released);  /* I451 */
         mem_free(TAKE(target->write_speed)); /* its totals begin again */
         target->registered = false;
+        target->file_system = number_file_system(storage, drive);
         target->name = drive->directory;
         target->drive = drive;
         target->health = &drive->health; /* last, because it admits requests */
@@ -315,6 +332,7 @@ struct target *targets_add_drive(struct storage *storage, struct drive *drive)
     target->storage = storage;
     target->id = superblock->drive;
     target->fast = roster_own_entry(superblock).fast;
+    target->file_system = number_file_system(storage, drive);
     target->errors = error_log_new(storage->metrics, &target->id);
     target->name = drive->directory;
     target->drive = drive;

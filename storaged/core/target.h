@@ -26,6 +26,9 @@ struct target {
     char directory[64];               /* its end, as the other host told; home reactor */
     _Atomic uint32_t block_bytes_max; /* the largest block it takes a shard of */
 
+    /* The same for a host's drives on one file system; 0: its host has not told. Home reactor. */
+    uint32_t file_system;
+
     bool is_stand_in;        /* unmapped.h */
     struct target *fallback; /* of a stand-in: read if its own records are damaged; or NULL */
 

@@ -125,6 +125,12 @@ void wire_drives_walk(struct codec *codec, struct wire_drives *drives)
     }
 }
 
+void wire_file_systems_walk(struct codec *codec, struct wire_drives *drives)
+{
+    for (uint32_t i = 0; i < drives->count; i++)
+        CODEC_NUMBER(codec, drives->of[i].file_system, UINT32_MAX);
+}
+
 void wire_keys_walk(struct codec *codec, struct wire_keys *keys)
 {
     walk_drive(codec, &keys->drive);

@@ -59,7 +59,8 @@ struct wire_drive {
     uint64_t total_bytes, free_bytes, reserve_bytes;
     uint32_t load;
     uint32_t block_bytes_max;
-    char name[64]; /* the end of its directory, for logs */
+    uint32_t file_system; /* see wire_file_systems_walk */
+    char name[64];        /* the end of its directory, for logs */
 };
 struct wire_drives {
     struct storage_health health; /* as the host knows it; counts when it is the steward */
@@ -67,6 +68,8 @@ struct wire_drives {
     struct wire_drive of[STORAGE_DRIVES_MAX];
 };
 void wire_drives_walk(struct codec *codec, struct wire_drives *drives);
+/* From FEATURE_SHARED_DRIVES on, this follows the response to a request without a head. */
+void wire_file_systems_walk(struct codec *codec, struct wire_drives *drives);
 /* A request with any head asks for the failed drives instead. With this one, a byte with the enum
  * drive_state of each follows the report. */
 #define WIRE_WANTS_STATES SLICE_LITERAL("\2")

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/features.h"
 #include "peer.h"
 #include "peer_inventory.h"
 #include "placement.h"
@@ -118,6 +119,7 @@ static void take_drive(struct io *io, struct target *target, const struct wire_d
     budget_report(io, health->space, &space, drive->reserve_bytes, drive->full);
     atomic_store(&target->writes_slowly, drive->slow);
     target->block_bytes_max = drive->block_bytes_max;
+    target->file_system = drive->file_system;
     target->heard_ns = io_now_ns(io);
     memcpy(target->directory, drive->name, sizeof target->directory);
     if (atomic_load(&target->is_blocked))
@@ -137,8 +139,10 @@ static void forget_unnamed(const struct storage *storage, uint64_t host, uint64_
 {
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
-        if (target->host == host && target->heard_ns < since_ns)
-            atomic_store(&target->told.hangs, true);
+        if (target->host != host || target->heard_ns >= since_ns)
+            continue;
+        atomic_store(&target->told.hangs, true);
+        target->file_system = 0; /* each start numbers them anew */
     }
 }
 
@@ -149,6 +153,8 @@ static enum err take_drives(struct io *io, struct storage *storage, uint64_t hos
     struct codec codec = codec_reader(text);
     uint64_t now_ns = io_now_ns(io);
     wire_drives_walk(&codec, drives);
+    if (codec.in.rest.bytes > 0)
+        wire_file_systems_walk(&codec, drives);
     enum err err = codec_finish(&codec, "drive report");
     if (err == OK && host == storage->peers.steward(storage->peers.context)) {
         storage->told.host = host;
@@ -193,6 +199,11 @@ static uint64_t leading_bits(uint64_t value)
     return value >> shift << shift;
 }
 
+bool hosts_tells_file_systems(const struct storage *storage)
+{
+    return level_has(atomic_load(&storage->format_version), FEATURE_SHARED_DRIVES);
+}
+
 uint64_t hosts_digest_term(const struct target *target)
 {
     if (!target_is_ok(target))
@@ -200,7 +211,7 @@ uint64_t hosts_digest_term(const struct target *target)
     const struct drive_health *health = target->health;
     uint64_t free_bytes = atomic_load(&health->space->free_bytes);
     uint64_t reserve_bytes = atomic_load(&health->space->reserve_bytes);
-    AUTO_VALUE(bytes) state = {.max = sizeof target->id + 3 * sizeof(uint64_t) + 3};
+    AUTO_VALUE(bytes) state = {.max = sizeof target->id + 4 * sizeof(uint64_t) + 3};
     bytes_append(&state, slice_of(target->id.bytes, sizeof target->id.bytes));
     encode_u64(&state, leading_bits(atomic_load(&health->space->total_bytes)));
     encode_u64(&state, leading_bits(free_bytes)); /* status shows it also within the reserve */
@@ -210,6 +221,8 @@ uint64_t hosts_digest_term(const struct target *target)
                                 2 * atomic_load(&health->is_unverified)));
     if (atomic_load(&target->writes_slowly))
         encode_u8(&state, 1);
+    if (target->host != 0 ? target->file_system != 0 : hosts_tells_file_systems(target->storage))
+        encode_u64(&state, target->file_system);
     return hash64_of(bytes_slice(&state)) << 1; /* even, so that a digest is never 0 */
 }
 

@@ -10,8 +10,10 @@ enum { HOSTS_DIGEST_MS = 250 }; /* how often digests are announced and compared 
 
 /* Take the drives of other hosts from the list. */
 enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_page *page);
+/* Whether every member can read the file systems in this host's report of its drives. */
+bool hosts_tells_file_systems(const struct storage *storage);
 /* The digest of a host is 1 plus these terms of its drives. It covers whether a drive is online,
- * is full or lacks shards, and its free space to within one percent. */
+ * is full or lacks shards, its file system, and its free space to within one percent. */
 uint64_t hosts_digest_term(const struct target *target);
 /* Ask one host for the state of its drives now. An error: it has not told all of it. */
 enum err hosts_poll(struct io *io, struct storage *storage, uint64_t host);

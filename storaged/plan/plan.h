@@ -39,6 +39,9 @@ struct plan_drive {
     bool online;
     bool is_saturated; /* its host is, so balancing writes nothing to it */
     bool may_return;   /* it was given up, but its host is offline and cannot confirm the loss */
+    /* 1 + the index of the first drive on its file system, whose size and room it repeats.
+     * 0: it has its own. */
+    uint16_t file_system;
     uint64_t capacity_bytes;
     uint64_t room_bytes; /* free above its reserve */
     const char *name;    /* for messages; may be NULL */
@@ -183,6 +186,10 @@ void plan_absences(const struct plan_cluster *cluster, struct plan_absence *out_
 
 /* "cannot X: cause; remedy", or an empty string for OBSTACLE_NONE. */
 void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TEXT_BYTES]);
+
+/* For each drive, the number of drives in service on its file system, but at least 1. Its size and
+ * room count for a total only if divided by that. */
+void plan_count_sharers(const struct plan_cluster *cluster, uint16_t out_counts[PLAN_DRIVES_MAX]);
 
 /* Compare the cluster with the same drives and volumes after `change`, which the caller has applied
  * to the standings and targets of `after`. Running jobs are ignored. */

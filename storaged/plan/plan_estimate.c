@@ -13,7 +13,50 @@ struct side {
     struct plan plan;
     struct planner *planner;
     double capacities[PLAN_DRIVES_MAX]; /* what Shale stores on a drive plus what it still may */
+    uint16_t sharers[PLAN_DRIVES_MAX];
 };
+
+/* The index of the first drive on the same file system. */
+static uint32_t first_sharer(const struct plan_cluster *cluster, uint32_t drive)
+{
+    uint32_t file_system = cluster->drives[drive].file_system;
+    assert(file_system <= drive + 1);
+    return file_system != 0 ? file_system - 1 : drive;
+}
+
+void plan_count_sharers(const struct plan_cluster *cluster, uint16_t out_counts[PLAN_DRIVES_MAX])
+{
+    for (uint32_t i = 0; i < cluster->drive_count; i++) {
+        out_counts[i] = 0;
+        if (cluster->drives[i].standing == DRIVE_IN_SERVICE)
+            out_counts[first_sharer(cluster, i)]++;
+    }
+    for (uint32_t i = 0; i < cluster->drive_count; i++)
+        out_counts[i] = (uint16_t)MAX(out_counts[first_sharer(cluster, i)], 1);
+}
+
+/* What one directory of a file system frees, any other can use. */
+static void pool_capacities(struct side *side)
+{
+    const struct plan_cluster *tier = side->planner->cluster;
+    struct pool {
+        double bytes;
+        uint32_t drives;
+    };
+    AUTO_FREE struct pool *pools = mem_alloc_array(tier->drive_count + 1, sizeof *pools);
+    for (uint32_t i = 0; i < tier->drive_count; i++) {
+        struct pool *pool = &pools[first_sharer(tier, i)];
+        bool serves = tier->drives[i].standing == DRIVE_IN_SERVICE;
+        pool->drives += serves;
+        if (serves || tier->drives[i].online)
+            pool->bytes += serves ? side->capacities[i] : side->planner->loads[i].stored;
+    }
+    for (uint32_t i = 0; i < tier->drive_count; i++) {
+        const struct pool *pool = &pools[first_sharer(tier, i)];
+        if (tier->drives[i].standing == DRIVE_IN_SERVICE)
+            side->capacities[i] = pool->bytes / pool->drives;
+    }
+}
 
 /* An offline drive does not report its free space. It is expected back, with the same part of its
  * size available as the online drives have. */
@@ -21,26 +64,40 @@ static struct side *side_new(const struct plan_cluster *cluster, bool fast)
 {
     struct side *side = mem_new(struct side);
     side->planner = planner_new(cluster, fast, &side->plan);
+    plan_count_sharers(cluster, side->sharers);
     double available = 0;
     double size = 0;
+    /* By file system: the room for each of its drives, if one in this tier is online. */
+    struct report {
+        bool is_known;
+        double room;
+    };
+    AUTO_FREE struct report *reports = mem_alloc_array(cluster->drive_count + 1, sizeof *reports);
     for (uint32_t i = 0; i < cluster->drive_count; i++) {
         const struct plan_drive *drive = &cluster->drives[i];
         side->capacities[i] = side->planner->loads[i].stored;
         if (!drive->online || drive->fast != fast)
             continue;
         uint64_t margin = fast ? drive->capacity_bytes / 100 * FAST_MARGIN_PERCENT : 0;
-        side->capacities[i] += (double)(drive->room_bytes - MIN(margin, drive->room_bytes));
+        double room =
+            (double)(drive->room_bytes - MIN(margin, drive->room_bytes)) / side->sharers[i];
+        reports[first_sharer(cluster, i)] = (struct report){true, room};
+        side->capacities[i] += room;
         available += side->capacities[i];
-        size += (double)drive->capacity_bytes;
+        size += (double)drive->capacity_bytes / side->sharers[i];
     }
     double part = available < size ? available / size : 1;
     if (fast && size == 0) /* the whole tier can fail while the store serves */
         part = 0;
     for (uint32_t i = 0; i < cluster->drive_count; i++) {
-        double expected = (double)cluster->drives[i].capacity_bytes * part;
+        double expected = (double)cluster->drives[i].capacity_bytes / side->sharers[i] * part;
+        struct report report = reports[first_sharer(cluster, i)];
+        if (report.is_known)
+            expected = side->capacities[i] + report.room;
         if (!cluster->drives[i].online && expected > side->capacities[i])
             side->capacities[i] = expected;
     }
+    pool_capacities(side);
     return side;
 }
 
@@ -242,6 +299,18 @@ static bool exceeds_new_profile(const struct side *before, const struct side *af
     return bytes > estimate->after.usable_bytes;
 }
 
+/* Jobs that take space stop at a margin. That of the fast tier is already deducted. */
+static double capacity_for_growth(const struct side *side, uint32_t drive)
+{
+    const struct planner *planner = side->planner;
+    uint64_t margin = planner->cluster->drives[drive].capacity_bytes / 100 * GROWTH_MARGIN_PERCENT;
+    double room = side->capacities[drive] - planner->loads[drive].stored;
+    if (planner->fast || room <= 0)
+        return side->capacities[drive];
+    double own_margin = (double)margin / side->sharers[drive];
+    return side->capacities[drive] - (room < own_margin ? room : own_margin);
+}
+
 static void check_space(const struct side *before, const struct side *after,
                         struct storage_estimate *estimate)
 {
@@ -253,10 +322,14 @@ static void check_space(const struct side *before, const struct side *after,
     limits.drive *= growth;
     for (unsigned level = 0; level < LEVELS; level++)
         limits.of[level] *= growth;
-    double held = shares_capacity(planner->cluster, after->capacities, &limits);
-    bool takes_space = estimate->after.stored_bytes > estimate->before.stored_bytes ||
-                       estimate->after.drives < estimate->before.drives ||
-                       exceeds_new_profile(before, after, estimate);
+    bool grows = estimate->after.stored_bytes > estimate->before.stored_bytes ||
+                 estimate->after.drives < estimate->before.drives;
+    AUTO_FREE double *capacities =
+        mem_alloc_array(planner->cluster->drive_count + 1, sizeof *capacities);
+    for (uint32_t i = 0; i < planner->cluster->drive_count; i++)
+        capacities[i] = grows ? capacity_for_growth(after, i) : after->capacities[i];
+    double held = shares_capacity(planner->cluster, capacities, &limits);
+    bool takes_space = grows || exceeds_new_profile(before, after, estimate);
     if (!takes_space || held >= needed * (1 - 1e-6))
         return;
     char sizes[3][PLANNER_TEXT_BYTES];

@@ -6,8 +6,6 @@
 #include <assert.h>
 #include <stdio.h>
 
-enum { GROWTH_MARGIN_PERCENT = 2 }; /* left to clients by jobs that take more than they free */
-
 /* One volume, and what stands in its way. */
 struct task {
     struct planner *planner;
@@ -296,6 +294,21 @@ static void shuffle(struct planner *planner, struct plan_placement *placement)
     }
 }
 
+static uint64_t room_for_each_slot(const struct planner *planner, const struct demand *demand,
+                                   const struct plan_placement *placement)
+{
+    uint64_t room = UINT64_MAX;
+    for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
+        uint32_t drive = placement->drives[slot];
+        unsigned sharers = 1;
+        for (unsigned other = 0; other < plan_width(placement->profile); other++)
+            sharers += other != slot &&
+                       drives_share_space(planner->cluster, drive, placement->drives[other]);
+        room = MIN(place_room(planner, demand, drive) / sharers, room);
+    }
+    return room;
+}
+
 static enum attempt start_reencoding(struct task *task, const struct demand *demand,
                                      struct plan_job *job)
 {
@@ -305,11 +318,10 @@ static enum attempt start_reencoding(struct task *task, const struct demand *dem
     struct survival after = place_survival(planner->cluster, &job->placement);
     assert(survival_satisfies(after, demand->rule));                               /* I26 */
     assert(survival_covers(after, survival_promised(task->before, task->target))); /* I57 */
-    job->room_bytes = UINT64_MAX;
-    for (unsigned slot = 0; slot < plan_width(job->placement.profile); slot++) {
-        uint64_t own = place_room(planner, demand, job->placement.drives[slot]);
-        job->room_bytes = MIN(own, job->room_bytes);
-    }
+    /* If a shared file system cannot take even one block, its budget refuses the writes. */
+    uint64_t least =
+        jobs_room_needed(task->volume, jobs_range_min(task->volume), job->placement.profile);
+    job->room_bytes = MAX(room_for_each_slot(planner, demand, &job->placement), least);
     return planner_start(planner, job);
 }
 

@@ -359,8 +359,12 @@ void planner_reserve(struct planner *planner, const struct plan_job *job)
     uint64_t room = jobs_room_needed(&planner->cluster->volumes[job->volume], job->bytes,
                                      job->placement.profile);
     for (uint32_t slots = job->slots; slots != 0; slots &= slots - 1) {
-        struct drive_load *load = &planner->loads[job->placement.drives[__builtin_ctz(slots)]];
-        load->room_bytes -= room < load->room_bytes ? room : load->room_bytes;
+        uint32_t drive = job->placement.drives[__builtin_ctz(slots)];
+        for (uint32_t i = 0; i < planner->cluster->drive_count; i++) {
+            struct drive_load *load = &planner->loads[i];
+            if (drives_share_space(planner->cluster, drive, i))
+                load->room_bytes -= room < load->room_bytes ? room : load->room_bytes;
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 
 enum { PLANNER_TEXT_BYTES = 32, HOST_FAILURES_MAX = 2 };
 enum { FAST_MARGIN_PERCENT = 100 - LADDER_PERCENT_USED_MAX }; /* no move into the tier uses it */
+enum { GROWTH_MARGIN_PERCENT = 2 }; /* left to clients by jobs that take more than they free */
 
 enum level { LEVEL_HOST, LEVEL_ZONE, LEVEL_RACK, LEVELS };
 
@@ -97,6 +98,13 @@ static inline double slot_space(const struct plan_volume *volume, uint64_t bytes
 {
     double part = volume->bytes > 0 ? (double)bytes / (double)volume->bytes : 0;
     return (double)plan_footprint(volume, profile).slot_bytes * part;
+}
+
+/* True also for a drive and itself. */
+static inline bool drives_share_space(const struct plan_cluster *cluster, uint32_t a, uint32_t b)
+{
+    uint16_t file_system = cluster->drives[a].file_system;
+    return a == b || (file_system != 0 && file_system == cluster->drives[b].file_system);
 }
 
 static inline bool drive_is_usable(const struct plan_drive *drive)

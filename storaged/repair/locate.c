@@ -37,6 +37,7 @@ static struct other_drive describe(const struct storage *storage, const struct d
     struct other_drive drive = {.id = *id,
                                 .fast = target != NULL ? target->fast
                                                        : expected != NULL && expected->record.fast,
+                                .file_system = storage_file_system(storage, id, host),
                                 .state = state_of(target),
                                 /* unless its host says otherwise */
                                 .is_unreachable = !target_is_ok(target)};

@@ -6,6 +6,7 @@
 #include "meta/recovery.h"
 #include "open_set.h"
 #include "reencode.h"
+#include "storaged/locate.h"
 #include <assert.h>
 #include <stdio.h>
 
@@ -89,6 +90,29 @@ static enum drive_standing standing_of(const struct snapshot *snapshot,
         !drive_is_for_metadata(record) && layout_stores_shards(&snapshot->layout, record->node_id);
     return record->standing == DRIVE_IN_SERVICE && !stores_shards ? DRIVE_DRAINING
                                                                   : record->standing;
+}
+
+/* Each host has a list of the first drives of its file systems, so the cost stays nearly linear. */
+static void take_file_systems(const struct storage *storage, struct snapshot *snapshot)
+{
+    struct link {
+        uint32_t number;
+        uint16_t next; /* index + 1, like `heads` and a drive's file_system; 0: none */
+    };
+    uint16_t heads[PLAN_SITES_MAX] = {0};
+    AUTO_FREE struct link *links = mem_alloc_array(snapshot->records->count + 1, sizeof *links);
+    for (uint32_t i = 0; i < snapshot->records->count; i++) {
+        const struct drive_record *record = &snapshot->records->drives[i];
+        links[i].number = storage_file_system(storage, &record->id, record->node_id);
+        if (links[i].number == 0)
+            continue;
+        uint16_t *first = &heads[snapshot->drives[i].site.host];
+        while (*first != 0 && links[*first - 1].number != links[i].number)
+            first = &links[*first - 1].next;
+        if (*first == 0)
+            *first = (uint16_t)(i + 1);
+        snapshot->drives[i].file_system = *first;
+    }
 }
 
 static void take_drives(struct io *io, const struct storage *storage, struct snapshot *snapshot)
@@ -253,6 +277,7 @@ enum err snapshot_take(struct io *io, struct storage *storage, struct drive_page
         snapshot->layout.parity_committed = atomic_load(&storage->parity_floor);
     }
     take_drives(io, storage, snapshot);
+    take_file_systems(storage, snapshot);
     snapshot_targets(storage, snapshot, &snapshot->layout, snapshot->drives,
                      snapshot->cluster.targets);
     TRY(take_volumes(io, storage, sizes, snapshot));

@@ -1,6 +1,7 @@
 /* See usage.h. */
 #include "usage.h"
 
+#include "base/mem.h"
 #include "runtime/metric_range.h"
 
 static void add_volume(const struct snapshot *snapshot, const struct plan_volume *volume,
@@ -19,6 +20,8 @@ static void add_volume(const struct snapshot *snapshot, const struct plan_volume
 struct storage_usage usage_of(const struct snapshot *snapshot)
 {
     struct storage_usage usage = {.saved_bytes = snapshot->saved_bytes};
+    AUTO_FREE uint16_t *sharers = mem_alloc_array(PLAN_DRIVES_MAX, sizeof *sharers);
+    plan_count_sharers(&snapshot->cluster, sharers);
     for (uint32_t i = 0; i < snapshot->records->count; i++) {
         const struct plan_drive *drive = &snapshot->drives[i];
         struct tier_usage *tier = &usage.tiers[drive->fast];
@@ -26,8 +29,8 @@ struct storage_usage usage_of(const struct snapshot *snapshot)
             continue;
         tier->drives++;
         tier->online_drives += drive->online;
-        tier->size_bytes += drive->capacity_bytes;
-        tier->available_bytes += drive->room_bytes;
+        tier->size_bytes += drive->capacity_bytes / sharers[i];
+        tier->available_bytes += drive->room_bytes / sharers[i];
     }
     for (uint32_t i = 0; i < snapshot->cluster.volume_count; i++)
         add_volume(snapshot, &snapshot->volumes[i], &usage);

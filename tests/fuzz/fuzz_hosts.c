@@ -51,6 +51,13 @@ DEFINE_TRY(wire_state, shard_state)
 DEFINE_TRY(wire_origin, wire_origin)
 DEFINE_TRY(wire_write, wire_write)
 DEFINE_TRY(wire_drives, wire_drives)
+
+static void shared_drives_walk(struct codec *codec, struct wire_drives *drives)
+{
+    wire_drives_walk(codec, drives);
+    wire_file_systems_walk(codec, drives);
+}
+DEFINE_TRY(shared_drives, wire_drives)
 DEFINE_TRY(wire_keys, wire_keys)
 DEFINE_TRY(wire_report, wire_report)
 DEFINE_TRY(wire_pins, wire_pins)
@@ -125,6 +132,7 @@ static try_fn *const kinds[] = {
     try_search_report,
     try_symptom_exchange,
     try_symptom_entry,
+    try_shared_drives,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -101,6 +101,9 @@ static struct figures begin(struct world *world)
     struct figures figures = figures_of(world->hosts);
     CHECK(world, figures.drives == (uint64_t)world->host_count * world->drive_count);
     CHECK(world, figures.used_bytes >= LARGE / 2 && figures.size_bytes > figures.usable_bytes);
+    /* The drives of a machine are directories of one disk. */
+    uint64_t disk_bytes = figures.size_bytes / world->drive_count;
+    CHECK(world, figures.usable_bytes < disk_bytes && figures.usable_bytes > disk_bytes / 3);
     return figures;
 }
 
@@ -185,7 +188,36 @@ static void a_failed_drive_counts_until_it_is_replaced(struct world *world)
     (void)expect(world, before, 0);
 }
 
+static enum err add_live_bytes(struct io *io, struct host *host, void *sum)
+{
+    struct drive_status list[STORAGE_DRIVES_MAX];
+    uint32_t count = storage_drives(io, node_storage(host->node), list, STORAGE_DRIVES_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        *(uint64_t *)sum += list[i].live_bytes;
+    return OK;
+}
+
+/* Many of the bodies shrink to a page or two. */
+static void small_objects_count_as_the_drives_hold_them(struct world *world)
+{
+    world->varies_bodies = true;
+    for (uint32_t i = 0; i < 80; i++) {
+        AUTO_STRING target = mem_format("/bucket/%u", i);
+        CHECK(world, put(host_after(world, i), target, 100 * world->seed + i, 17000 + 250 * i));
+    }
+    struct figures before = begin(world);
+    uint64_t live_bytes = 0;
+    for (uint32_t i = 0; i < world->host_count; i++)
+        CHECK(world, on(&world->hosts[i], add_live_bytes, &live_bytes) == OK);
+    CHECK(world, strcmp(before.profile, "4+2") == 0);
+    CHECK(world, is_close(before.used_bytes / 4 * 6, live_bytes));
+    cut_power(host_after(world, 0));
+    pass_time(world, REBUILD_S / 2 * SECOND_NS);
+    (void)expect(world, before, 2);
+}
+
 static const struct story stories[] = {
+    STORY(small_objects_count_as_the_drives_hold_them, 3, 2),
     CONFIGURED_STORY(a_host_that_cannot_be_rebuilt_still_counts, 3, 2, 1, configure_impatient),
     CONFIGURED_STORY(a_host_that_was_rebuilt_elsewhere_still_counts, 4, 2, 1, configure_narrow),
     CONFIGURED_STORY(a_failed_drive_counts_until_it_is_replaced, 3, 2, 1, configure_impatient),

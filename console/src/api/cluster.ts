@@ -44,6 +44,8 @@ export interface Drive {
   free_bytes: number;
   /** The last known size, also in that case. */
   size_bytes?: number | null;
+  /** The same for the drives of a host that are on one file system. */
+  file_system?: number;
   /** The volumes that use it; known only for the drives of the host that responded. */
   slots?: number;
   /** These five are absent if the drive's host did not report them. */

@@ -14,6 +14,7 @@ struct other_drive {
     bool is_unreachable; /* `state` is missing only because this host cannot reach the drive */
     bool metadata_only;  /* its host lacks the storage role */
     bool fast;
+    uint32_t file_system;                            /* as storage_file_system */
     uint64_t total_bytes, free_bytes, reserve_bytes; /* as last reported; otherwise 0 */
 };
 /* The drives of other hosts: fills up to `max`, returns how many. The cluster forgets a failed
@@ -22,6 +23,12 @@ struct other_drive {
  * *out_unknown_hosts did not respond; their drives are listed as far as this host knows them. */
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
                               uint32_t max, uint32_t *out_unknown_hosts);
+
+/* A number that the drives of one host have in common if they are on one file system, whose space
+ * must then count once. 0: unknown. That of an offline drive can be a guess. `host` is the drive's
+ * node id, or 0 for this host. From reactor 0. */
+uint32_t storage_file_system(const struct storage *storage, const struct drive_id *drive,
+                             uint64_t host);
 
 /* The size of a drive of any host: `total_bytes` if it has reported that, or else the size with
  * which it was registered. 0: unknown. */

@@ -3,11 +3,13 @@
 import json
 import random
 import re
+import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from helpers.bodies import incompressible
 from helpers.clocks import LIBRARY, set_clock
+from helpers.commands import admin_stdout
 from helpers.drives import directories_of, drives_of
 from helpers.replicating import admin
 from helpers.wire import eventually
@@ -21,8 +23,7 @@ def test_the_capacity_excludes_parity(new_server, tmp_path):
     server.client().put_object(Bucket="data", Key="key", Body=incompressible(6 * MIB))
     line = r"^space   6\.\d MiB used of .* usable with the profile 2\+1$"
     assert eventually(lambda: re.search(line, admin(server, "status"), re.M), 60), admin(server, "status")
-    raw = sum(drive["total_bytes"] for drive in json.loads(server.admin("/drives")[1])["drives"])
-    assert 6 * MIB < json.loads(server.admin("/capacity")[1])["usable_bytes"] < raw * 2 / 3
+    assert 6 * MIB < capacity(server)["usable_bytes"] < shutil.disk_usage(tmp_path).total * 2 / 3
 
 
 def capacity(server):
@@ -48,7 +49,9 @@ def test_small_compressed_objects_count_with_their_headers_and_padding(new_serve
     assert held_bytes(server) == 5 * page_of_each  # three headers, the data and the parity
     for field in "used_bytes", "stored_bytes":
         assert capacity(server)[field] == pytest.approx(5 * page_of_each * 2 / 3, abs=100)
-    assert re.search(r"^raw space used +600 KiB +1\.1 MiB$", admin(server, "redundancy", "set", "4+2", "--dry-run"), re.M)
+    assert re.search(
+        r"^raw space used +600 KiB +1\.1 MiB$", admin(server, "redundancy", "set", "4+2", "--dry-run"), re.M
+    )
 
 
 @pytest.mark.full
@@ -69,6 +72,36 @@ def test_the_used_space_is_within_a_tenth_of_what_the_drives_hold(new_server, tm
     ):
         store(server, bodies)
         assert eventually(is_close, 30), (capacity(server), held_bytes(server))
+
+
+def size_in_status(says):
+    number, unit = re.search(r"^drives .* % of (\S+) (.)iB used$", says, re.M).groups()
+    return float(number) * 1024 ** " KMGT".index(unit)
+
+
+def test_directories_of_one_file_system_count_once_and_stay_healthy(new_server, tmp_path):
+    server = new_server(directories_of(tmp_path, 6)).start()
+    admin(server, "status", "--wait")
+    says, disk = admin(server, "status"), shutil.disk_usage(tmp_path)
+    assert says.startswith("status  healthy\n")
+    assert "\nshared  6 drives of this host are on one file system, whose loss would destroy all data\n" in says
+    assert size_in_status(says) == pytest.approx(disk.total, rel=0.05)
+    room = disk.free - drives_of(server)[server.directories[0]]["reserve_bytes"]
+    assert capacity(server)["usable_bytes"] == pytest.approx(room * 4 / 6, abs=disk.total / 20)  # others write too
+
+
+@pytest.mark.full
+def test_every_host_knows_the_shared_file_systems_of_the_others(new_cluster, tmp_path):
+    cluster = new_cluster(3, 2).start()
+    cluster.wait_until_whole()
+    line = (
+        "2 drives of this host are on one file system, whose loss the store survives; 3 file systems are shared in all"
+    )
+    for host in cluster.hosts:
+        assert eventually(lambda host=host: line in admin_stdout(host, "status")[1], 60), admin_stdout(host, "status")
+        assert size_in_status(admin_stdout(host, "status")[1]) == pytest.approx(
+            3 * shutil.disk_usage(tmp_path).total, rel=0.05
+        )
 
 
 @pytest.mark.skipif(LIBRARY is None, reason="needs libfaketime")

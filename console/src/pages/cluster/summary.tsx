@@ -1,6 +1,14 @@
 // The headline numbers of the cluster.
 
-import { type Capacity, type Cluster, driveSize, getCapacity, type Host, hasUnknownDrives } from "../../api/cluster";
+import {
+  type Capacity,
+  type Cluster,
+  type Drive,
+  driveSize,
+  getCapacity,
+  type Host,
+  hasUnknownDrives,
+} from "../../api/cluster";
 import type { Health } from "../../api/problems";
 import { listUsage } from "../../api/usage";
 import { formatBytes, formatCount } from "../../lib/format";
@@ -36,12 +44,24 @@ function HeldSpace({ isCompressed }: { isCompressed: boolean }) {
   ) : null;
 }
 
+/** Adds up a size of the drives for data, in which each file system counts once. */
+function sumOnce(hosts: Host[], bytesOf: (drive: Drive) => number): number {
+  const sizes = new Map<string, number>();
+  for (const host of hosts) {
+    for (const drive of host.drives.filter((one) => !one.metadata_only)) {
+      const key = `${host.id} ${drive.file_system ?? drive.id}`;
+      sizes.set(key, Math.max(sizes.get(key) ?? 0, bytesOf(drive)));
+    }
+  }
+  return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
+}
+
 /** The usable capacity needs the metadata. Without it, the raw space stands in, if all drives report theirs. */
 function SpaceStat({ hosts, capacity }: { hosts: Host[]; capacity: Capacity | undefined }) {
   const { dataUsage } = useGlobalRights();
   const drives = hosts.flatMap((host) => host.drives).filter((drive) => !drive.metadata_only);
   const isPartial = hosts.some(hasUnknownDrives) || drives.some((drive) => driveSize(drive) === 0);
-  const total = capacity?.usable_bytes ?? drives.reduce((sum, drive) => sum + driveSize(drive), 0);
+  const total = capacity?.usable_bytes ?? sumOnce(hosts, driveSize);
   const totalText = `${isPartial ? "at least " : ""}${formatBytes(total)}`;
   if (!capacity && (isPartial || hosts.some((host) => host.drives.some((drive) => !isOnline(host, drive))))) {
     return (
@@ -52,7 +72,7 @@ function SpaceStat({ hosts, capacity }: { hosts: Host[]; capacity: Capacity | un
   }
   const saved = capacity?.saved_bytes ?? 0;
   const kind = capacity ? "Usable" : "Raw";
-  const used = capacity?.used_bytes ?? total - drives.reduce((sum, drive) => sum + drive.free_bytes, 0);
+  const used = capacity?.used_bytes ?? total - sumOnce(hosts, (drive) => drive.free_bytes);
   return (
     <Stat label={`${kind} space free`} value={`${isPartial ? "≥ " : ""}${formatBytes(Math.max(0, total - used))}`}>
       <Meter label={`${kind} space used`} value={used} max={total} />

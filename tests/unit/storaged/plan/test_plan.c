@@ -763,7 +763,7 @@ static void a_removal_is_refused_with_the_arithmetic(void **state)
     struct storage_estimate estimate = estimate_removal(full, 2, false);
     assert_int_equal(estimate.verdict, ESTIMATE_NO_SPACE);
     assert_non_null(strstr(estimate.refusal, "would take 61.1 GiB with 2+2, of which 4 drives on 4 "
-                                             "hosts can hold 40.0 GiB"));
+                                             "hosts can hold 39.2 GiB"));
 
     AUTO(model) few = settled_cluster(1, 4, 10, GIB);
     assert_int_equal(estimate_removal(few, 2, false).verdict, ESTIMATE_TOO_FEW_DRIVES);
@@ -848,6 +848,18 @@ static void tiny_blocks_are_judged_by_their_records(void **state)
     }
 }
 
+static void a_change_that_needs_the_margin_of_the_clients_is_refused(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model->layout.profiles[0] = (struct redundancy){2, 1};
+    model_add_hosts(model, 1, 4, 10 * GIB, 0);
+    model_write(model, 39, GIB / 2, false);
+    struct storage_estimate estimate = estimate_profile(model, (struct redundancy){2, 2});
+    assert_true(estimate.after.stored_bytes < estimate.after.capacity_bytes);
+    assert_int_equal(estimate.verdict, ESTIMATE_NO_SPACE);
+}
+
 static void a_profile_that_cannot_be_spread_is_refused_with_the_limit(void **state)
 {
     (void)state;
@@ -857,6 +869,52 @@ static void a_profile_that_cannot_be_spread_is_refused_with_the_limit(void **sta
                         "8+2 needs 10 drives, and there are 12 drives on 3 hosts, but the loss of "
                         "1 host would take more than 2 of its shards; add drives or hosts, or "
                         "choose a narrower profile such as 4+2");
+}
+
+static void a_shared_file_system_counts_once(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model->layout.profiles[0] = (struct redundancy){2, 1};
+    model_add_hosts(model, 1, 6, 12 * GIB, 0);
+    model_write(model, 5, GIB, false);
+    uint64_t used = model_used_bytes(model);
+    for (unsigned i = 0; i < 6; i++) {
+        model->drives[i].file_system = 1;
+        model->drives[i].room_bytes = 12 * GIB - used;
+    }
+    struct storage_estimate estimate = estimate_profile(model, (struct redundancy){4, 2});
+    assert_int_equal(estimate.verdict, ESTIMATE_OK);
+    assert_in_range(estimate.after.usable_bytes, 8 * GIB - MIB, 8 * GIB + MIB);
+    assert_int_equal(estimate_profile(model, (struct redundancy){2, 4}).verdict, ESTIMATE_NO_SPACE);
+
+    /* The other directories get what a draining one holds, and an offline one adds nothing. */
+    model->drives[4].standing = DRIVE_DRAINING;
+    estimate = estimate_profile(model, (struct redundancy){3, 1});
+    assert_in_range(estimate.after.capacity_bytes, 12 * GIB - MIB, 12 * GIB + MIB);
+    model->drives[4].standing = DRIVE_IN_SERVICE;
+    model->drives[5].online = false;
+    model->drives[5].room_bytes = 0;
+    estimate = estimate_profile(model, (struct redundancy){4, 2});
+    assert_in_range(estimate.after.capacity_bytes, 12 * GIB - MIB, 12 * GIB + MIB);
+}
+
+static void jobs_share_the_room_of_a_file_system(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model->layout.profiles[0] = (struct redundancy){5, 1};
+    model_add_hosts(model, 1, 6, 12 * GIB, 0);
+    model_write(model, 8, GIB, false);
+    model->layout.profiles[0] = (struct redundancy){4, 2};
+    model_refresh(model);
+    for (unsigned i = 0; i < 6; i++) {
+        model->drives[i].file_system = 1;
+        model->drives[i].room_bytes = 300 * MIB; /* of which 2% of the size are left to clients */
+    }
+    plan_round(&model->cluster, &model->plan);
+    assert_int_equal(model->plan.job_count, 1);
+    assert_in_range(6 * model->plan.jobs[0].room_bytes, 50 * MIB, 55 * MIB);
 }
 
 static void an_offline_drive_does_not_inflate_the_capacity(void **state)
@@ -924,7 +982,10 @@ int main(void)
         cmocka_unit_test(a_refusal_names_the_class_whose_setting_does_not_fit),
         cmocka_unit_test(a_smaller_profile_that_needs_a_full_drive_is_refused),
         cmocka_unit_test(tiny_blocks_are_judged_by_their_records),
+        cmocka_unit_test(a_change_that_needs_the_margin_of_the_clients_is_refused),
         cmocka_unit_test(a_profile_that_cannot_be_spread_is_refused_with_the_limit),
+        cmocka_unit_test(a_shared_file_system_counts_once),
+        cmocka_unit_test(jobs_share_the_room_of_a_file_system),
         cmocka_unit_test(an_offline_drive_does_not_inflate_the_capacity),
         cmocka_unit_test(the_remaining_work_excludes_what_jobs_have_written),
     };

@@ -4,6 +4,7 @@ import json
 import random
 import re
 import shutil
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -11,6 +12,7 @@ from helpers.bodies import incompressible
 from helpers.clocks import LIBRARY, set_clock
 from helpers.commands import admin_stdout
 from helpers.drives import directories_of, drives_of
+from helpers.releases import FLOOR, release, switch
 from helpers.replicating import admin
 from helpers.wire import eventually
 
@@ -72,6 +74,18 @@ def test_the_used_space_is_within_a_tenth_of_what_the_drives_hold(new_server, tm
     ):
         store(server, bodies)
         assert eventually(is_close, 30), (capacity(server), held_bytes(server))
+
+
+@pytest.mark.full
+def test_the_objects_of_the_previous_release_are_counted_exactly_after_the_upgrade(new_server):
+    server = new_server()
+    server.wrapper = release(FLOOR)
+    server.start().client().create_bucket(Bucket="data")
+    store(server, [incompressible(size).ljust(20_000) for size in (100, 100, 5000)] * 50)
+    time.sleep(3)  # for that release to count them; if it has not, the new one does
+    switch(server, [])
+    assert eventually(lambda: capacity(server).get("used_bytes") == held_bytes(server), 60), capacity(server)
+    assert capacity(server)["saved_bytes"] == 50 * (4 + 4 + 3) * 4096
 
 
 def size_in_status(says):

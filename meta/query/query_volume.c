@@ -220,9 +220,13 @@ static void volume_sizes_results(struct codec *codec, void *argument)
         CODEC_NUMBER(codec, query->sizes[i].counted, 1);
     }
     bool continues = codec_continues(codec, has_savings || query->has_padding);
-    for (uint32_t i = 0; continues && i < query->count; i++)
+    for (uint32_t i = 0; continues && i < query->count; i++) {
         codec_number(codec, &query->sizes[i].saved_bytes, UINT64_MAX);
+        has_savings |= query->sizes[i].saved_bytes > 0;
+    }
     query->has_padding = codec_continues(codec, query->has_padding);
+    if (continues && !has_savings && !query->has_padding)
+        codec_fail(codec); /* no writer ends with savings that are all 0 */
     for (uint32_t i = 0; i < query->count; i++) {
         if (query->has_padding) {
             codec_number(codec, &query->sizes[i].padded_bytes, UINT64_MAX);

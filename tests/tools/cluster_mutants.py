@@ -584,7 +584,7 @@ MUTANTS = (
     Mutant("promise-superseded-replica-stays-closed", "meta/format/incarnation.c",
            "return last_term < incarnation->lineage[0].term;", "return false;", promise("recover", "--hosts", "2")),
     Mutant("promise-two-hosts", "storaged/placement/policy.c",
-           "layout->host_count >= 5 ? 2 : 1;", "1;", promise("outage")),
+           "host_count >= 5 ? 2 : host_count >= 2;", "host_count >= 2;", promise("outage")),
     Mutant("promise-zones", "storaged/placement/policy.c",
            "if (domain_obstacle(layout, DOMAIN_ZONE) == NULL)", "if (false)",
            promise("outage,zones")),

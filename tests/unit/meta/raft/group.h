@@ -84,7 +84,7 @@ struct replica {
     struct vote_seen *votes;
     uint32_t vote_count;
     uint32_t vote_capacity;
-    struct raft_load loads[GROUP_LOADS_MAX];  /* not answered yet */
+    struct raft_load loads[GROUP_LOADS_MAX]; /* not answered yet */
     uint32_t load_count;
     uint32_t restarts;
 };

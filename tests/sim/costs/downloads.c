@@ -126,7 +126,9 @@ void a_large_download_waits_for_few_round_trips(struct world *world)
             put_in_parts(host, sample.target, sample.content);
         else
             put_sample(host, &sample);
-        expect_at_most(world, sample.target, count_round_trips(host, get_sample, &sample), 5);
+        /* A median of three hides the first read or the renewal of a cached key, but not both. */
+        get_sample(host, &sample);
+        expect_at_most(world, sample.target, count_round_trips(host, get_sample, &sample), 4);
     }
     expect_at_most(world, "hedged reads", count_hedges(host), 0);
 }

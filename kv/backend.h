@@ -34,6 +34,10 @@ struct kv_operations {
     /* NULL, both: it keeps no deleted values. */
     void (*set_purging)(struct kv *kv, bool on);
     enum err (*purge_step)(struct kv *kv, uint64_t spare_bytes, bool *out_more);
+    /* NULL, all three: it is not made of files. */
+    bool (*parity_is_due)(struct kv *kv, bool keeps);
+    enum err (*parity_step)(struct kv *kv, bool keeps);
+    uint64_t (*repaired_sectors)(struct kv *kv);
     struct kv_snapshot *(*snapshot_new)(struct kv *kv);
     void (*snapshot_free)(struct kv_snapshot *snapshot);
     /* `from` and `to` live as long as the cursor. It steps over at most about `marks_max` marks of

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "front.h"
+#include "kv/parity.h"
 #include "kv/purge.h"
 
 enum { LOOK_ONE_IN = 64, WRITE_BUFFER_BYTES_MIN = 512 << 10 };
@@ -255,6 +256,22 @@ void kv_resume_compactions(struct lane *lane, struct kv *kv)
     assert(lane_is_current(lane));
     if (kv->operations->resume_compactions != NULL)
         kv->operations->resume_compactions(kv);
+}
+
+bool kv_parity_is_due(struct kv *kv, bool keeps)
+{
+    return kv->operations->parity_is_due != NULL && kv->operations->parity_is_due(kv, keeps);
+}
+
+enum err kv_parity_step(struct lane *lane, struct kv *kv, bool keeps)
+{
+    assert(lane_is_current(lane));
+    return kv->operations->parity_step == NULL ? OK : kv->operations->parity_step(kv, keeps);
+}
+
+uint64_t kv_repaired_sectors(struct kv *kv)
+{
+    return kv->operations->repaired_sectors == NULL ? 0 : kv->operations->repaired_sectors(kv);
 }
 
 bool kv_has_garbage(struct lane *lane, struct kv *kv)

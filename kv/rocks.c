@@ -357,6 +357,25 @@ static uint64_t rocks_span_bytes(struct kv *kv, struct slice from, struct slice 
     return bytes;
 }
 
+static bool parity_is_due(struct kv *kv, bool keeps)
+{
+    return rocks_parity_is_due(rocks_of(kv)->parity, keeps);
+}
+
+static enum err parity_step(struct kv *kv, bool keeps)
+{
+    struct rocks_kv *rocks = rocks_of(kv);
+    db_enter(rocks);
+    bool is_done = rocks_parity_step(rocks->parity, keeps);
+    db_leave(rocks);
+    return is_done ? OK : FAIL(ERR_BUSY, "cannot update the parity files path=%s", rocks->path);
+}
+
+static uint64_t repaired_sectors(struct kv *kv)
+{
+    return rocks_parity_repaired_sectors(rocks_of(kv)->parity);
+}
+
 const struct kv_operations rocks_operations = {
     .close = rocks_close,
     .get = rocks_get,
@@ -380,6 +399,9 @@ const struct kv_operations rocks_operations = {
     .has_garbage = rocks_has_garbage,
     .set_purging = rocks_set_purging,
     .purge_step = rocks_purge_step,
+    .parity_is_due = parity_is_due,
+    .parity_step = parity_step,
+    .repaired_sectors = repaired_sectors,
     .is_compacting = rocks_is_compacting,
     .snapshot_new = rocks_snapshot_new,
     .snapshot_free = rocks_snapshot_free,

@@ -7,6 +7,7 @@
 #pragma once
 #include "backend.h"
 #include "rocks_files.h"
+#include "rocks_parity.h"
 #include "rocks_purge.h"
 #include "rocks_tombstones.h"
 #include <pthread.h>
@@ -18,6 +19,7 @@ struct rocks_kv {
     rocksdb_t *db;          /* NULL: stopped and not open again yet */
     rocksdb_cache_t *cache; /* the provider's; NULL: the store has its own */
     struct rocks_files *files;
+    struct rocks_parity *parity;
     struct rocks_tombstones *tombstones;
     _Atomic uint64_t compacted_deletes; /* the count of deletes when the switch was last on */
     rocksdb_readoptions_t *read;

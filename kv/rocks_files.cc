@@ -1,4 +1,5 @@
 /* See rocks_files.h. RocksDB's C interface has neither file systems nor listeners. */
+#include "rocks_parity.h"
 #include "rocks_threads.h"
 
 #include <atomic>
@@ -224,12 +225,12 @@ struct job_listener final : rocksdb::EventListener {
     rocks_files &files;
 };
 
-rocks_files *rocks_files_new(void (*on_wait)(const char *path))
+rocks_files *rocks_files_new(rocks_parity *parity, void (*on_wait)(const char *path))
 {
     auto *files = new rocks_files;
     files->on_wait = on_wait;
-    files->env =
-        rocks_threads_env(rocksdb::NewCompositeEnv(std::make_shared<waiting_file_system>(*files)));
+    files->env = rocks_threads_env(rocksdb::NewCompositeEnv(
+        rocks_parity_file_system(*parity, std::make_shared<waiting_file_system>(*files))));
     return files;
 }
 

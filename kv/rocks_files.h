@@ -10,10 +10,11 @@
 #include <stdint.h>
 
 struct rocks_files;
+struct rocks_parity;
 
 /* For one store, which it must outlive. Nothing waits at first. `on_wait` is called by the thread
  * that begins to wait for a file. */
-struct rocks_files *rocks_files_new(void (*on_wait)(const char *path));
+struct rocks_files *rocks_files_new(struct rocks_parity *parity, void (*on_wait)(const char *path));
 /* Its store is closed. */
 void rocks_files_free(struct rocks_files *files);
 /* A store that is opened with these options writes through `files`. */

@@ -261,9 +261,10 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     if (!wanted->discard)
         TRY(check_directory(rocks->path, wanted->create));
     TRY(options_new(rocks->cache, wanted, &options));
+    rocks_parity_prepare(rocks->parity, wanted->has_parity, !wanted->compacts_in_steps);
+    rocks_files_attach(rocks->files, options);
     if (rocks->is_read_only)
         return open_read_only(rocks, options);
-    rocks_files_attach(rocks->files, options);
     if (wanted->blob_bytes_min > 0) {
         rocks_reclaim_options(options, wanted);
         rocks_tombstones_attach(rocks->tombstones, options);
@@ -301,7 +302,8 @@ enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char 
     rocks->path = mem_format("%s", path);
     rocks->cache = CONTAINER_OF(provider, struct rocks_provider, provider)->cache;
     rocks->is_read_only = CONTAINER_OF(provider, struct rocks_provider, provider)->is_read_only;
-    rocks->files = rocks_files_new(log_wait);
+    rocks->parity = rocks_parity_new(path, rocks->is_read_only);
+    rocks->files = rocks_files_new(rocks->parity, log_wait);
     rocks->tombstones = rocks_tombstones_new();
     rocks->read = rocksdb_readoptions_create();
     rocks->read_memory = rocksdb_readoptions_create();
@@ -328,6 +330,7 @@ void rocks_close(struct kv *kv)
     if (rocks->db != NULL)
         rocksdb_close(rocks->db);
     rocks_files_free(rocks->files);
+    rocks_parity_free(rocks->parity);
     rocks_tombstones_free(rocks->tombstones);
     rocksdb_readoptions_destroy(rocks->read);
     rocksdb_readoptions_destroy(rocks->read_memory);

@@ -44,6 +44,7 @@ struct kv_options {
     bool resumes;              /* go on when a shortage is over; what is not flushed yet is kept in
                                   memory twice */
     bool compacts_in_steps;    /* begin as after kv_compact_step */
+    bool has_parity;           /* kv/parity.h; a store that has it keeps it without this too */
     bool discard;              /* begin empty, whatever is there: what an unfinished format left */
 };
 

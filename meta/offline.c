@@ -4,12 +4,14 @@
 #include "base/text_list.h"
 #include "entry.h"
 #include "group_survey.h"
+#include "kv/parity.h"
 #include "meta/chunks.h"
 #include "meta/server.h"
 #include "offline_log.h"
 #include "raft/raft.h"
 #include "read.h"
 #include "replica_path.h"
+#include "runtime/bad_sectors.h"
 #include "server_split.h"
 #include "state_range.h"
 #include "state_snapshot.h"
@@ -69,8 +71,9 @@ static enum err copy_file(struct io *io, const char *from_path, const char *to_p
     TRY(io_open(io, to_path, FILE_WRITE | FILE_CREATE | FILE_EXCLUSIVE, &to));
     uint64_t offset = 0;
     size_t got = 0;
+    uint32_t errors_left = 1; /* the store's parity or its checksums deal with that sector */
     do {
-        TRY(io_read(io, from, buf, 0, COPY_BYTES, offset, &got));
+        TRY(io_read_around_errors(io, from, buf, COPY_BYTES, offset, &errors_left, &got));
         struct io_part part = {.buf = buf, .bytes = got};
         if (got > 0)
             TRY(io_write(io, to, &part, 1, offset, 0));
@@ -353,6 +356,11 @@ static enum err verify(struct lane *lane, struct meta_offline *offline, void *ar
 enum err meta_offline_verify(struct io *io, struct meta_offline *offline)
 {
     return on_lane(io, offline, verify, NULL);
+}
+
+uint64_t meta_offline_bad_sector_count(const struct meta_offline *offline)
+{
+    return kv_repaired_sectors(offline->kv);
 }
 
 /* --- reads --- */

@@ -171,6 +171,7 @@ enum err storage_open(struct io *io, const struct storage_options *options,
 struct tick {
     struct drive *drive;
     uint64_t due_ns;
+    struct counter *bad_sectors;
 };
 
 static void poll_space(struct io *io, struct drive *drive)
@@ -191,6 +192,7 @@ static enum err tick_drive(struct io *io, struct task *task)
         /* Of what is given up here, a sync above all, nobody would know the end. */
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         drive_tick(io, tick->drive, storage->options.checks_mounts);
+        drive_keep_parity(io, tick->drive, tick->bad_sectors);
         tick->due_ns = io_now_ns(io) + TICK_MS * IO_NS_PER_MS;
         if (!task->is_stopping && !atomic_load(&health->is_indexing))
             TRY(inventory_start(io, storage, tick->drive));
@@ -211,7 +213,8 @@ static enum err tick_start(struct io *io, struct storage *storage, struct drive 
     static const struct task_type type =
         TASK("drive-check", tick_drive, TIGHT_POLL_MS, .completes_step = true);
     struct tick *tick = mem_new(struct tick);
-    *tick = (struct tick){drive, io_now_ns(io) + TICK_MS * IO_NS_PER_MS};
+    *tick = (struct tick){drive, io_now_ns(io) + TICK_MS * IO_NS_PER_MS,
+                          kv_bad_sectors_counter(storage->metrics)};
     return task_start(io, &type, storage, tick);
 }
 

@@ -166,6 +166,8 @@ static const char *index_text(enum survey_index_fault fault)
         return "the index names a record that is not there";
     case SURVEY_INDEX_NO_ROW:
         return "the index lacks an intact record" REBUILD_INDEX;
+    case SURVEY_INDEX_BAD_SECTOR:
+        return "the index has a damaged sector; nothing is lost, and the server repairs it";
     case SURVEY_INDEX_UNREADABLE:
         break;
     }
@@ -179,7 +181,7 @@ static void on_index_finding(void *context, const struct survey_index_finding *f
         return;
     struct report_line line = report_begin(&fsck->report, "index");
     report_text(&line, "directory", slice_of_text(finding->directory));
-    if (finding->fault != SURVEY_INDEX_UNREADABLE) {
+    if (finding->file != NULL) {
         report_text(&line, "file", slice_of_text(finding->file));
         report_number(&line, "offset", finding->offset);
         report_block(&line, "block", finding->block);

@@ -133,6 +133,17 @@ static void tell_store(const struct report *report, const struct replica *replic
     report_end(&line);
 }
 
+static void tell_bad_sectors(const struct report *report, const struct replica *replica,
+                             uint64_t count)
+{
+    struct report_line line = report_begin(report, "damage");
+    report_text(&line, "file", slice_of_text(replica->directory));
+    report_number(&line, "sectors", count);
+    report_text(&line, "what",
+                SLICE_LITERAL("nothing is lost, and the server repairs the replica"));
+    report_end(&line);
+}
+
 /* What an election would prefer: whole logs, then the last entry (Raft §5.4.1). */
 static bool knows_more(const struct replica *a, const struct replica *b)
 {
@@ -181,9 +192,9 @@ static struct replica *best_left(struct replica *replicas, uint32_t count)
     return best;
 }
 
-/* ERR_CORRUPT: try another one. */
-static enum err open_replica(struct offline_node *node, const struct replica *replica, bool verify,
-                             struct offline_group *group)
+/* It is verified if there is a report. ERR_CORRUPT: try another one. */
+static enum err open_replica(struct offline_node *node, const struct replica *replica,
+                             const struct report *report, struct offline_group *group)
 {
     AUTO_STRING scratch = mem_format("%s/%016" PRIx64 "-%" PRIu64, node->options->scratch,
                                      replica->log.replica_id, replica->log.group_id);
@@ -193,7 +204,12 @@ static enum err open_replica(struct offline_node *node, const struct replica *re
                                            .root = group != &node->root ? node->root.meta : NULL};
     struct meta_offline *meta = NULL;
     TRY(meta_offline_open(node->io, &options, &meta));
-    enum err err = verify ? meta_offline_verify(node->io, meta) : OK;
+    enum err err = report != NULL ? meta_offline_verify(node->io, meta) : OK;
+    uint64_t bad_sectors = replica->log.bad_sector_count + meta_offline_bad_sector_count(meta);
+    if (report != NULL && err == OK && bad_sectors > 0 && !is_damaged(replica)) {
+        node->replicas_damaged++;
+        tell_bad_sectors(report, replica, bad_sectors);
+    }
     if (err != OK || group->meta != NULL) {
         meta_offline_close(node->io, meta);
         return err;
@@ -221,7 +237,7 @@ static bool open_replicas(struct offline_node *node, struct replica *replicas, u
         if (report == NULL && group->meta != NULL)
             break;
         bool first = group->meta == NULL;
-        enum err err = open_replica(node, best, report != NULL, group);
+        enum err err = open_replica(node, best, report, group);
         if (err == OK && first)
             group->is_current = is_current(replicas, count, best);
         if (err == ERR_NO_SPACE) {

@@ -46,6 +46,7 @@ struct meta_server_options group_server_options(const struct reconciler *r,
                                                 const struct group_drive *drive,
                                                 uint64_t replica_id, bool create)
 {
+    const struct range_group *range = r->group->range;
     struct meta_server_options options = {
         .directory = drive->directory,
         .create = create,
@@ -54,6 +55,7 @@ struct meta_server_options group_server_options(const struct reconciler *r,
         .kv = r->options.kv,
         .budget = drive->budget,
         .metrics = r->options.metrics,
+        .host_metrics = range != NULL ? range->ranges->root->reconciler->options.metrics : NULL,
         .log_segment_bytes = r->options.log_segment_bytes,
         .flush_log_bytes = r->options.flush_log_bytes,
         .drive_may_sleep = r->options.drives_may_sleep,

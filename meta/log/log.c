@@ -146,16 +146,30 @@ static uint32_t collect(const struct meta_log *log, bool new_segment, struct byt
     return count;
 }
 
+/* Of the next batch. On a full drive, what is left of the log is for deletions. */
+static uint16_t next_flags(const struct meta_log *log)
+{
+    if (log->wants_parity && !log->no_space)
+        return LOG_HAS_PARITY | LOG_PROMISES_PARITY;
+    return log->state.promises_parity ? LOG_HAS_PARITY : 0;
+}
+
+static size_t bytes_on_disk(const struct meta_log *log, const struct bytes *stream)
+{
+    size_t blocks = log_block_count(stream->bytes) + (next_flags(log) != 0);
+    return blocks * LOG_BLOCK_BYTES;
+}
+
 static struct flight *take_off(struct meta_log *log, const struct bytes *stream, uint32_t count)
 {
     assert(count > 0); /* or the flight would have no ticket */
     assert(count <= log->pending.count);
     struct flight *flight = mem_new(struct flight);
-    uint32_t blocks = log_block_count(stream->bytes);
-    *flight = (struct flight){.buf = buf_new((size_t)blocks * LOG_BLOCK_BYTES),
+    size_t bytes = bytes_on_disk(log, stream);
+    *flight = (struct flight){.buf = buf_new(bytes),
                               .file = log_file_ref(log->current),
                               .offset = log->current->offset,
-                              .bytes = (size_t)blocks * LOG_BLOCK_BYTES,
+                              .bytes = bytes,
                               .sequence = log->state.sequence + 1};
     for (; count > 0; count--) {
         struct pending *pending = CONTAINER_OF(list_pop_front(&log->pending), struct pending, node);
@@ -172,25 +186,25 @@ static void encode_flight(struct meta_log *log, struct flight *flight, const str
     /* I5: recovery takes a batch that is further ahead as proof of damage. */
     assert(flight->sequence - log->sequence_durable <= LOG_IN_FLIGHT_MAX);
     struct log_encoder encoder = {.blocks = flight->buf->data,
-                                  .block_count = (uint32_t)(flight->bytes / LOG_BLOCK_BYTES)};
+                                  .block_count = (uint32_t)(flight->bytes / LOG_BLOCK_BYTES),
+                                  .flags = next_flags(log)};
     struct log_place place = {.segment = flight->file->number, .offset = flight->offset};
     memcpy(place.log_id, log->options.id, LOG_ID_BYTES);
-    memset(flight->buf->data + flight->bytes - LOG_BLOCK_BYTES, 0, LOG_BLOCK_BYTES);
     log_encoder_put(&encoder, bytes_slice(stream));
     log_encoder_finish(&encoder, &place, flight->sequence, log->sequence_durable);
     struct log_batch batch = {.sequence = flight->sequence,
                               .segment = place.segment,
                               .offset = place.offset,
                               .block_count = encoder.block_count,
+                              .flags = encoder.flags,
                               .stream = bytes_slice(stream)};
     enum err err = log_state_batch(&log->state, &batch);
     assert(err == OK); /* what is appended follows from what was appended before */
 }
 
-static bool fits(const struct log_file *file, size_t stream_bytes)
+static bool fits(const struct meta_log *log, const struct bytes *stream)
 {
-    uint64_t bytes = (uint64_t)log_block_count(stream_bytes) * LOG_BLOCK_BYTES;
-    return file->offset + bytes <= file->bytes;
+    return bytes_on_disk(log, stream) <= log_file_free_bytes(log->current);
 }
 
 /* Go on in a fresh segment. False: none is ready; the filler was told. */
@@ -223,14 +237,14 @@ static bool launch_one(struct meta_log *log)
         log->current != NULL && !((log->current->unfilled || log->rolls) && log->spare_count > 0);
     if (goes_on)
         count = collect(log, false, &stream);
-    if (!goes_on || !fits(log->current, stream.bytes)) {
+    if (!goes_on || !fits(log, &stream)) {
         if (!next_segment(log))
             return false;
         bytes_clear(&stream);
         count = collect(log, true, &stream);
     }
     assert(!stream.overflow);
-    assert(fits(log->current, stream.bytes));
+    assert(fits(log, &stream));
     struct flight *flight = take_off(log, &stream, count);
     encode_flight(log, flight, &stream);
     log->current->offset += flight->bytes;
@@ -401,6 +415,7 @@ static enum err open_log(struct io *io, struct meta_log *log)
     }
     mem_free(found.spares);
     log->number_next = found.number_next;
+    log->bad_block_count = found.bad_block_count;
     log->sequence_durable = log->state.sequence;
     if (err == OK && log->state.segment_count > META_LOG_SPARES)
         budget_prepare_replay(io, log->options.budget);
@@ -597,10 +612,10 @@ bool meta_log_has_space(const struct meta_log *log, size_t bytes, bool urgent)
     if (!urgent && log->spare_count < META_LOG_SPARES)
         return false;
     const struct log_file *last = log->current;
-    uint64_t free_bytes = last != NULL ? last->bytes - last->offset : 0;
+    uint64_t free_bytes = last != NULL ? log_file_free_bytes(last) : 0;
     for (uint32_t i = 0; i < log->spare_count; i++) {
         last = log->spares[i];
-        free_bytes += last->bytes;
+        free_bytes += log_file_free_bytes(last);
     }
     assert(last != NULL); /* see find_place */
     /* Batches are padded, and a segment's end may stay unused: half is a safe promise. Later starts
@@ -611,6 +626,32 @@ bool meta_log_has_space(const struct meta_log *log, size_t bytes, bool urgent)
 bool meta_log_is_starved(const struct meta_log *log)
 {
     return log->starved > 0;
+}
+
+/* --- bad sectors --- */
+
+void meta_log_set_parity(struct meta_log *log, bool wanted)
+{
+    if (wanted && !log->wants_parity) {
+        signal_wake_all(log->io, &log->to_fill);
+        log->rolls |= !log->no_space && meta_log_is_exposed(log, true);
+    }
+    log->wants_parity = wanted;
+}
+
+bool meta_log_is_exposed(const struct meta_log *log, bool in_last_segment)
+{
+    const struct log_state *state = &log->state;
+    for (uint32_t i = 0; i < state->segment_count; i++) {
+        if (state->segments[i].is_exposed && (i + 1 == state->segment_count) == in_last_segment)
+            return true;
+    }
+    return false;
+}
+
+uint32_t meta_log_bad_block_count(const struct meta_log *log)
+{
+    return log->bad_block_count;
 }
 
 /* --- reading back --- */

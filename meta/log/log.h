@@ -90,6 +90,13 @@ enum err meta_log_wait(struct io *io, struct meta_log *log, uint64_t ticket);
 bool meta_log_has_space(const struct meta_log *log, size_t bytes, bool urgent);
 /* A write into an existing segment waits for space, so not even a vote can be stored. */
 bool meta_log_is_starved(const struct meta_log *log);
+/* Give the coming batches a parity block while there is space, so that the log survives a bad
+ * sector. They begin a new segment if the last one is exposed. Needs format version 15. */
+void meta_log_set_parity(struct meta_log *log, bool wanted);
+/* Whether one bad sector in the last segment, or in an earlier one, could cost a batch. */
+bool meta_log_is_exposed(const struct meta_log *log, bool in_last_segment);
+/* Damaged blocks that the start found, and did without. */
+uint32_t meta_log_bad_block_count(const struct meta_log *log);
 /* Never NULL; borrowed. */
 struct budget *meta_log_budget(const struct meta_log *log);
 

@@ -1,12 +1,11 @@
 /* Segments as files, and recovery over them. */
 #include "log_files.h"
-#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/text_list.h"
 #include "log.h"
-#include "log_scan.h"
+#include "log_reader.h"
+#include "runtime/bad_sectors.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,10 +14,8 @@ enum {
     CHUNK_BYTES = 1 << 20,
     PIECE_BYTES = 256 << 10, /* of zeros, while others use the device: it is busy for 1 ms */
     NAMES_BYTES_MAX = 4 << 20,
-    NUMBER_CHARS = 16,
 };
 #define PREPARING "preparing"
-#define PREFIX "segment-"
 
 struct log_file *log_file_ref(struct log_file *file)
 {
@@ -49,9 +46,10 @@ static struct log_file *log_file_new(struct file *file, uint64_t number, uint64_
     return result;
 }
 
-static char *segment_path(const char *directory, uint64_t number)
+uint64_t log_file_free_bytes(const struct log_file *file)
 {
-    return mem_format("%s/" PREFIX "%016" PRIx64, directory, number);
+    uint64_t end = file->bytes - LOG_HEADER_BYTES;
+    return file->offset < end ? end - file->offset : 0; /* before version 15, batches had it too */
 }
 
 /* --- making and deleting --- */
@@ -109,7 +107,7 @@ enum err log_file_prepare(struct io *io, const char *directory, const uint8_t lo
     if (making.filled_bytes > making.bytes)
         making.filled_bytes = making.bytes;
     AUTO_STRING preparing = mem_format("%s/" PREPARING, directory);
-    AUTO_STRING path = segment_path(directory, making.number);
+    AUTO_STRING path = log_segment_path(directory, making.number);
     TRY(prepare(io, preparing, path, log_id, &making));
     TRY(io_sync_directory(io, directory));
     AUTO(file) file = NULL;
@@ -117,6 +115,15 @@ enum err log_file_prepare(struct io *io, const char *directory, const uint8_t lo
     *out_file = log_file_new(TAKE(file), making.number, making.bytes);
     (*out_file)->unfilled = making.filled_bytes < making.bytes;
     return OK;
+}
+
+enum err log_file_repeat_header(struct io *io, const uint8_t log_id[LOG_ID_BYTES],
+                                struct log_file *file)
+{
+    AUTO(buf) header = buf_new(LOG_HEADER_BYTES);
+    log_header_encode(header->data, log_id, file->number);
+    struct io_part part = {.buf = header, .bytes = LOG_HEADER_BYTES};
+    return io_write(io, file->file, &part, 1, file->bytes - LOG_HEADER_BYTES, WRITE_DURABLE);
 }
 
 enum err log_file_clear_rest(struct io *io, struct log_file *file)
@@ -141,7 +148,7 @@ enum err log_file_clear_rest(struct io *io, struct log_file *file)
 
 enum err log_file_delete(struct io *io, const char *directory, uint64_t number)
 {
-    AUTO_STRING path = segment_path(directory, number);
+    AUTO_STRING path = log_segment_path(directory, number);
     return io_unlink(io, path);
 }
 
@@ -153,7 +160,7 @@ enum err log_file_read_batch(struct io *io, const char *directory,
 {
     assert(span->offset >= LOG_HEADER_BYTES);
     assert(span->block_count > 0);
-    AUTO_STRING path = segment_path(directory, span->segment);
+    AUTO_STRING path = log_segment_path(directory, span->segment);
     AUTO(file) file = NULL;
     enum err err = io_open(io, path, FILE_DIRECT, &file);
     if (err == ERR_NOT_FOUND)
@@ -162,21 +169,20 @@ enum err log_file_read_batch(struct io *io, const char *directory,
     size_t bytes = (size_t)span->block_count * LOG_BLOCK_BYTES;
     AUTO(buf) buf = buf_new(bytes);
     size_t count = 0;
-    TRY(io_read(io, file, buf, 0, bytes, span->offset, &count));
+    uint32_t errors_left = 1;
+    TRY(io_read_around_errors(io, file, buf, bytes, span->offset, &errors_left, &count));
     bytes_clear(stream);
-    struct log_place place = {.segment = span->segment, .offset = span->offset};
-    memcpy(place.log_id, log_id, LOG_ID_BYTES);
-    for (uint32_t i = 0; i < span->block_count; i++) {
-        const uint8_t *block = buf->data + (size_t)i * LOG_BLOCK_BYTES;
-        struct log_stamp stamp;
-        if (count < (i + (size_t)1) * LOG_BLOCK_BYTES ||
-            log_block_classify(block, &place, 1, &stamp) != LOG_BLOCK_VALID || stamp.block != i ||
-            stamp.block_count != span->block_count)
-            return FAIL(ERR_CORRUPT, "%s offset=%" PRIu64 " has changed", path, place.offset);
-        log_block_payload(block, &stamp, stream);
-        place.offset += LOG_BLOCK_BYTES;
-    }
-    return OK;
+    struct log_decoder decoder = {.place = {.segment = span->segment, .offset = span->offset},
+                                  .stream = stream};
+    memcpy(decoder.place.log_id, log_id, LOG_ID_BYTES);
+    enum log_batch_status status = LOG_BATCH_OPEN;
+    for (size_t at = 0; status == LOG_BATCH_OPEN && at + LOG_BLOCK_BYTES <= count;
+         at += LOG_BLOCK_BYTES)
+        status = log_decoder_put(&decoder, buf->data + at);
+    if (status == LOG_BATCH_WHOLE && decoder.block == span->block_count)
+        return OK;
+    return FAIL(errors_left == 0 ? ERR_IO : ERR_CORRUPT,
+                "the batch in %s offset=%" PRIu32 " has changed", path, span->offset);
 }
 
 /* --- recovery --- */
@@ -184,88 +190,21 @@ enum err log_file_read_batch(struct io *io, const char *directory,
 struct recovery {
     struct io *io;
     const char *directory;
-    struct log_scan_segment *segments;
-    struct file **files;
-    uint32_t count;
-    struct buf *buf;
+    struct log_reader reader;
 };
 
-static void recovery_deinit(struct recovery *recovery)
-{
-    for (uint32_t i = 0; i < recovery->count; i++)
-        file_close(recovery->files[i]);
-    mem_free(recovery->segments);
-    mem_free(recovery->files);
-    buf_unref(recovery->buf);
-}
-
-/* "segment-" and 16 lower-case hex digits. */
-static bool parse_name(const char *name, uint64_t *out_number)
-{
-    uint8_t bytes[NUMBER_CHARS / 2];
-    struct slice text = slice_of_text(name);
-    if (!slice_starts_with(text, SLICE_LITERAL(PREFIX)) ||
-        text_parse_hex(slice_skip(text, sizeof PREFIX - 1), bytes, sizeof bytes) != OK)
-        return false;
-    *out_number = 0;
-    for (size_t i = 0; i < sizeof bytes; i++)
-        *out_number = *out_number << 8 | bytes[i];
-    return *out_number != 0;
-}
-
-static enum err find_segments(struct recovery *recovery)
+static enum err check_names(struct io *io, const char *directory)
 {
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
-    TRY(io_list_directory(recovery->io, recovery->directory, &names));
+    TRY(io_list_directory(io, directory, &names));
     TEXT_LIST_EACH (name, &names) {
-        uint64_t number = 0;
+        AUTO_STRING path = mem_format("%s/%s", directory, name);
         if (strcmp(name, PREPARING) == 0) {
-            AUTO_STRING path = mem_format("%s/" PREPARING, recovery->directory);
-            TRY(io_unlink(recovery->io, path));
-            continue;
+            TRY(io_unlink(io, path));
+        } else if (!log_segment_parse_name(name, &(uint64_t){0})) {
+            log_error("log: unexpected file in the log directory; remove %s", path);
+            return FAIL(ERR_CORRUPT, "log: unknown file %s", path);
         }
-        if (!parse_name(name, &number)) {
-            log_error("log: unexpected file in the log directory; remove %s/%s",
-                      recovery->directory, name);
-            return FAIL(ERR_CORRUPT, "log: unknown file %s/%s", recovery->directory, name);
-        }
-        size_t size = recovery->count + (size_t)1;
-        ARRAY_RESIZE(recovery->segments, size);
-        ARRAY_RESIZE(recovery->files, size);
-        recovery->segments[recovery->count] = (struct log_scan_segment){.number = number};
-        recovery->files[recovery->count++] = NULL;
-    }
-    return OK;
-}
-
-static enum err open_segments(struct recovery *recovery)
-{
-    for (uint32_t i = 0; i < recovery->count; i++) {
-        AUTO_STRING path = segment_path(recovery->directory, recovery->segments[i].number);
-        struct file_info info;
-        TRY(io_open(recovery->io, path, FILE_WRITE | FILE_DIRECT, &recovery->files[i]));
-        TRY(io_file_info(recovery->io, recovery->files[i], &info));
-        if (info.bytes > UINT32_MAX)
-            return FAIL(ERR_CORRUPT, "%s is too large bytes=%" PRIu64, path, info.bytes);
-        recovery->segments[i].bytes = info.bytes;
-    }
-    return OK;
-}
-
-static enum err read_source(void *context, uint32_t index, uint64_t offset, size_t bytes,
-                            uint8_t *out)
-{
-    struct recovery *recovery = context;
-    while (bytes > 0) {
-        size_t count = bytes < CHUNK_BYTES ? bytes : CHUNK_BYTES;
-        size_t got = 0;
-        TRY(io_read(recovery->io, recovery->files[index], recovery->buf, 0, count, offset, &got));
-        if (got < count)
-            return FAIL(ERR_IO, "%s was truncated", file_path(recovery->files[index]));
-        memcpy(out, recovery->buf->data, count);
-        out += count;
-        offset += count;
-        bytes -= count;
     }
     return OK;
 }
@@ -274,9 +213,9 @@ static enum err read_source(void *context, uint32_t index, uint64_t offset, size
 static enum err report_damage(const struct recovery *recovery, const struct log_scan *scan,
                               const struct log_state *state)
 {
-    log_error("log: acknowledged records are damaged file=%s/" PREFIX "%016" PRIx64
-              " offset=%" PRIu64 " cause=%s",
-              recovery->directory, scan->segment, scan->offset, scan->reason);
+    AUTO_STRING path = log_segment_path(recovery->directory, scan->segment);
+    log_error("log: acknowledged records are damaged file=%s offset=%" PRIu64 " cause=%s", path,
+              scan->offset, scan->reason);
     for (uint32_t i = 0; i < state->group_count; i++)
         log_error("log: group=%" PRIu64 " is intact up to index=%" PRIu64
                   "; changes acknowledged after it are lost unless another replica has them",
@@ -308,22 +247,24 @@ static enum err tidy_up(struct recovery *recovery, const struct log_scan *scan,
                         uint64_t segment_bytes, const struct log_state *state,
                         struct log_found *found)
 {
+    struct log_reader *reader = &recovery->reader;
+    uint32_t count = reader->source.segment_count;
+    found->number_next = count > 0 ? reader->segments[count - 1].number + 1 : 1;
     found->spares =
-        (struct log_file **)mem_alloc_array(recovery->count + (size_t)1, sizeof(struct log_file *));
-    for (uint32_t i = 0; i < recovery->count; i++) {
-        const struct log_scan_segment *segment = &recovery->segments[i];
+        (struct log_file **)mem_alloc_array(count + (size_t)1, sizeof(struct log_file *));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct log_scan_segment *segment = &reader->segments[i];
         if (scan->used[i]) {
-            TRY(io_sync(recovery->io, recovery->files[i]));
+            TRY(io_sync(recovery->io, reader->files[i]));
             if (is_to_go_on_in(segment, scan, state, segment_bytes)) {
-                found->last =
-                    log_file_new(TAKE(recovery->files[i]), segment->number, segment->bytes);
+                found->last = log_file_new(TAKE(reader->files[i]), segment->number, segment->bytes);
                 found->last->offset = state->end;
             }
             continue;
         }
         if (scan->clean[i] && has_usable_size(segment, segment_bytes)) {
             found->spares[found->spare_count++] =
-                log_file_new(TAKE(recovery->files[i]), segment->number, segment->bytes);
+                log_file_new(TAKE(reader->files[i]), segment->number, segment->bytes);
             continue;
         }
         TRY(log_file_delete(recovery->io, recovery->directory, segment->number));
@@ -336,28 +277,28 @@ static enum err recover(struct recovery *recovery, const uint8_t log_id[LOG_ID_B
                         uint64_t segment_bytes, bool accept_loss, struct log_state *state,
                         struct log_found *found)
 {
-    TRY(find_segments(recovery));
-    TRY(open_segments(recovery));
-    struct log_source source = {.segments = recovery->segments,
-                                .segment_count = recovery->count,
-                                .read = read_source,
-                                .context = recovery};
-    memcpy(source.log_id, log_id, LOG_ID_BYTES);
+    TRY(check_names(recovery->io, recovery->directory));
+    TRY(log_reader_open(recovery->io, recovery->directory, log_id, FILE_WRITE, &recovery->reader));
     AUTO_VALUE(log_scan) scan = {0};
-    enum err err = log_scan(&source, state, &scan);
-    if (err == ERR_CORRUPT || err == ERR_MISMATCH || err == ERR_UNSUPPORTED)
-        log_error("log: segment header is invalid or belongs to another log file=%s/" PREFIX
-                  "%016" PRIx64 " cause=%s; restore the original file",
-                  recovery->directory, scan.segment, err_text(err));
+    enum err err = log_reader_scan(&recovery->reader, state, &scan);
+    if (err == ERR_CORRUPT || err == ERR_MISMATCH || err == ERR_UNSUPPORTED) {
+        AUTO_STRING path = log_segment_path(recovery->directory, scan.segment);
+        log_error("log: segment header is invalid or belongs to another log file=%s cause=%s; "
+                  "restore the original file",
+                  path, err_text(err));
+    }
     TRY(err);
     if (scan.end == LOG_END_ROTTEN && !accept_loss)
         return report_damage(recovery, &scan, state);
     if (scan.end == LOG_END_TORN)
         log_info("log: discarded a torn, unacknowledged write segment=%" PRIu64 " offset=%" PRIu64,
                  scan.segment, scan.offset);
-    found->number_next = 1;
-    if (recovery->count > 0)
-        found->number_next = recovery->segments[recovery->count - 1].number + 1;
+    if (scan.bad_block_count > 0) {
+        AUTO_STRING path = log_segment_path(recovery->directory, scan.bad_segment);
+        log_warn("log: found a damaged sector; nothing is lost file=%s offset=%" PRIu64, path,
+                 scan.bad_offset);
+    }
+    found->bad_block_count = scan.bad_block_count;
     return tidy_up(recovery, &scan, segment_bytes, state, found);
 }
 
@@ -365,8 +306,8 @@ enum err log_files_recover(struct io *io, const char *directory, const uint8_t l
                            uint64_t segment_bytes, bool accept_loss, struct log_state *state,
                            struct log_found *out_found)
 {
-    struct recovery recovery = {.io = io, .directory = directory, .buf = buf_new(CHUNK_BYTES)};
+    struct recovery recovery = {.io = io, .directory = directory};
     enum err err = recover(&recovery, log_id, segment_bytes, accept_loss, state, out_found);
-    recovery_deinit(&recovery);
+    log_reader_deinit(&recovery.reader);
     return err;
 }

@@ -13,8 +13,11 @@ struct log_file {
     uint64_t bytes;
     uint64_t offset; /* of the next batch */
     uint32_t references;
-    bool unfilled; /* blocks that were never written: durable appends take longer there */
+    bool unfilled;       /* blocks that were never written: durable appends take longer there */
+    bool repeats_header; /* log_file_repeat_header was called */
 };
+/* What batches may still take. The last block is kept for the copy of the header. */
+uint64_t log_file_free_bytes(const struct log_file *file);
 struct log_file *log_file_ref(struct log_file *file);
 void log_file_unref(struct log_file *file);
 
@@ -35,6 +38,9 @@ struct log_making {
  * matters. */
 enum err log_file_prepare(struct io *io, const char *directory, const uint8_t log_id[LOG_ID_BYTES],
                           const struct log_making *making, struct log_file **out_file);
+/* Write the copy of the header, durably. */
+enum err log_file_repeat_header(struct io *io, const uint8_t log_id[LOG_ID_BYTES],
+                                struct log_file *file);
 /* Make what follows file->offset zeros again, durably, so that batches may go there; needs no
  * space. */
 enum err log_file_clear_rest(struct io *io, struct log_file *file);
@@ -51,6 +57,7 @@ struct log_found {
      * or it is not one to go on in. */
     struct log_file *last;
     uint64_t number_next;
+    uint32_t bad_block_count; /* as in struct log_scan */
 };
 /* Read everything into `state` (empty), delete what a crash left over, and make what was kept
  * durable: it may have been read from a cache. With `accept_loss` the log ends at damage as at a

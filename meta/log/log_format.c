@@ -2,6 +2,7 @@
 #include "log_format.h"
 #include "base/crc.h"
 #include "base/encode.h"
+#include "base/xor.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -120,22 +121,38 @@ static void block_finish(uint8_t *block, const struct log_place *place,
     store_u32(block + STAMP_CRC, block_crc(block, place));
 }
 
+static uint32_t parity_count(uint16_t flags)
+{
+    return (flags & LOG_HAS_PARITY) != 0;
+}
+
 void log_encoder_finish(struct log_encoder *encoder, const struct log_place *place,
                         uint64_t sequence, uint64_t durable_sequence)
 {
-    assert(encoder->block + 1 == encoder->block_count);
+    uint32_t last = encoder->block;
+    assert(last + 1 + parity_count(encoder->flags) == encoder->block_count);
     assert(encoder->block_count <= LOG_BATCH_BLOCKS_MAX);
     assert(encoder->used > 0); /* or recovery would take the last block for damaged */
     assert(sequence > durable_sequence);
+    uint8_t *end = encoder->blocks + (size_t)(last + 1) * LOG_BLOCK_BYTES;
+    if (encoder->used < LOG_PAYLOAD_BYTES) {
+        size_t unused = LOG_BLOCK_BYTES - payload_offset(encoder->used, &(size_t){0});
+        memset(end - unused, 0, unused);
+    }
+    if (parity_count(encoder->flags) > 0) {
+        memcpy(end, encoder->blocks, LOG_BLOCK_BYTES);
+        for (uint32_t i = 1; i <= last; i++)
+            xor_into(end, encoder->blocks + (size_t)i * LOG_BLOCK_BYTES, LOG_BLOCK_BYTES);
+    }
     struct log_place at = *place;
     for (uint32_t i = 0; i < encoder->block_count; i++) {
-        bool last = i + 1 == encoder->block_count;
         struct log_stamp stamp = {
             .sequence = sequence,
             .durable_sequence = durable_sequence,
             .block = (uint16_t)i,
             .block_count = (uint16_t)encoder->block_count,
-            .used = (uint16_t)(last ? encoder->used : LOG_PAYLOAD_BYTES),
+            .used = (uint16_t)(i >= last ? encoder->used : LOG_PAYLOAD_BYTES),
+            .flags = encoder->flags,
         };
         block_finish(encoder->blocks + (size_t)i * LOG_BLOCK_BYTES, &at, &stamp);
         at.offset += LOG_BLOCK_BYTES;
@@ -144,10 +161,12 @@ void log_encoder_finish(struct log_encoder *encoder, const struct log_place *pla
 
 static bool stamp_is_sound(const struct log_stamp *stamp)
 {
+    uint32_t parity = parity_count(stamp->flags);
     return stamp->sequence > stamp->durable_sequence && stamp->block < stamp->block_count &&
-           stamp->block_count <= LOG_BATCH_BLOCKS_MAX && stamp->used > 0 &&
-           stamp->used <= LOG_PAYLOAD_BYTES && stamp->flags == 0 &&
-           (stamp->used == LOG_PAYLOAD_BYTES || stamp->block + 1 == stamp->block_count);
+           stamp->block_count > parity && stamp->block_count <= LOG_BATCH_BLOCKS_MAX &&
+           stamp->used > 0 && stamp->used <= LOG_PAYLOAD_BYTES &&
+           (stamp->flags & ~(LOG_HAS_PARITY | LOG_PROMISES_PARITY)) == 0 &&
+           (stamp->used == LOG_PAYLOAD_BYTES || stamp->block + 1 + parity >= stamp->block_count);
 }
 
 static bool is_zero(const uint8_t *data, size_t bytes)
@@ -198,15 +217,69 @@ enum log_block_kind log_block_classify(const uint8_t *block, const struct log_pl
     return is_torn(block, sequence) ? LOG_BLOCK_TORN : LOG_BLOCK_ROTTEN;
 }
 
-void log_block_payload(const uint8_t *block, const struct log_stamp *stamp, struct bytes *out)
+static void copy_payload(const uint8_t *block, uint8_t out[LOG_PAYLOAD_BYTES])
 {
-    for (size_t at = 0; at < stamp->used;) {
-        size_t run = 0;
+    for (size_t at = 0, run = 0; at < LOG_PAYLOAD_BYTES; at += run) {
         size_t offset = payload_offset(at, &run);
-        size_t count = run < stamp->used - at ? run : stamp->used - at;
-        bytes_append(out, slice_of(block + offset, count));
-        at += count;
+        memcpy(out + at, block + offset, run);
     }
+}
+
+/* The stream has the whole payloads of all other blocks. */
+static void rebuild_lost_block(struct log_decoder *decoder, const uint8_t *parity)
+{
+    uint8_t *payloads = decoder->stream->data;
+    uint8_t *lost = payloads + (size_t)(decoder->lost - 1) * LOG_PAYLOAD_BYTES;
+    copy_payload(parity, lost);
+    for (uint8_t *other = payloads; other < payloads + decoder->stream->bytes;
+         other += LOG_PAYLOAD_BYTES) {
+        if (other != lost)
+            xor_into(lost, other, LOG_PAYLOAD_BYTES);
+    }
+}
+
+static bool continues_batch(const struct log_decoder *decoder, const struct log_stamp *stamp)
+{
+    const struct log_stamp *known = &decoder->stamp;
+    return stamp->block == decoder->block &&
+           (known->block_count == 0 ||
+            (stamp->block_count == known->block_count && stamp->sequence == known->sequence &&
+             stamp->flags == known->flags));
+}
+
+enum log_batch_status log_decoder_put(struct log_decoder *decoder, const uint8_t *block)
+{
+    struct log_stamp stamp;
+    enum log_block_kind kind =
+        log_block_classify(block, &decoder->place, decoder->sequence, &stamp);
+    bool is_valid = kind == LOG_BLOCK_VALID;
+    if (is_valid ? !continues_batch(decoder, &stamp) : decoder->lost != 0)
+        return LOG_BATCH_BROKEN;
+    decoder->place.offset += LOG_BLOCK_BYTES;
+    decoder->block++;
+    if (is_valid) {
+        decoder->stamp = stamp;
+    } else {
+        decoder->lost = decoder->block;
+        decoder->is_rotten = kind == LOG_BLOCK_ROTTEN;
+    }
+    uint32_t count = decoder->stamp.block_count, parity = parity_count(decoder->stamp.flags);
+    if (count > 0 && decoder->lost != 0 && parity == 0)
+        return LOG_BATCH_BROKEN;
+    if (decoder->block != count || parity == 0) {
+        uint8_t *payload = bytes_extend(decoder->stream, LOG_PAYLOAD_BYTES);
+        assert(payload != NULL);
+        if (is_valid)
+            copy_payload(block, payload);
+        else
+            memset(payload, 0, LOG_PAYLOAD_BYTES);
+    } else if (is_valid && decoder->lost != 0) {
+        rebuild_lost_block(decoder, block);
+    }
+    if (decoder->block != count)
+        return LOG_BATCH_OPEN;
+    decoder->stream->bytes -= LOG_PAYLOAD_BYTES - decoder->stamp.used;
+    return LOG_BATCH_WHOLE;
 }
 
 /* --- segment header --- */

@@ -5,7 +5,8 @@
  *     batch   | block | block | ...                  one durable write of whole blocks
  *     block   | stamp | payload, with a marker at the end of each 512-byte sector |
  *
- * The payloads of a batch's blocks, joined, are a stream of records. A segment is zero before
+ * The payloads of a batch's blocks, joined, are a stream of records; the last block may instead
+ * hold their parity. A segment is zero before
  * it is written, and never written twice without zeros in between. So a sector without its marker
  * (which is never 0) was never written: a torn write can be told from damage. */
 #pragma once
@@ -39,22 +40,28 @@ struct log_place {
     uint64_t offset;
 };
 
+enum log_flag {
+    LOG_HAS_PARITY = 1,      /* the payload of the batch's last block is the XOR of the others */
+    LOG_PROMISES_PARITY = 2, /* the next batch has parity, so one bad block cannot hide it */
+};
+
 struct log_stamp {
     uint64_t sequence;         /* of the batch, from 1 */
     uint64_t durable_sequence; /* this batch and all before were durable when the block was made */
     uint16_t block;            /* in the batch, from 0 */
     uint16_t block_count;      /* of the batch */
-    uint16_t used;             /* payload bytes; less than all only in the last block */
-    uint16_t flags;            /* 0 */
+    uint16_t used;             /* payload bytes; the parity block repeats those of the one before */
+    uint16_t flags;            /* enum log_flag */
 };
 
 /* Blocks that a stream of `bytes` takes. */
 uint32_t log_block_count(size_t bytes);
 
-/* Writes a stream into log_block_count blocks, of which the last must be zeroed. */
+/* Writes a stream into log_block_count blocks, and one more with LOG_HAS_PARITY. */
 struct log_encoder {
     uint8_t *blocks;
-    uint32_t block_count;
+    uint32_t block_count; /* of all */
+    uint16_t flags;
     uint32_t block; /* present one */
     uint32_t used;  /* payload bytes in it */
 };
@@ -72,10 +79,25 @@ enum log_block_kind {
 /* `out_stamp` is set for LOG_BLOCK_VALID only. */
 enum log_block_kind log_block_classify(const uint8_t *block, const struct log_place *place,
                                        uint64_t sequence, struct log_stamp *out_stamp);
-/* Append the payload of a valid block. */
-void log_block_payload(const uint8_t *block, const struct log_stamp *stamp, struct bytes *out);
 
-/* --- segment header --- */
+/* Reads the blocks of one batch back into its stream. */
+struct log_decoder {
+    struct log_place place; /* of the next block */
+    uint64_t sequence;      /* that the batch should have, if known; to tell a torn block */
+    struct bytes *stream;   /* empty at first; zeros stand in for a block that is lost */
+    struct log_stamp stamp; /* of the latest valid block */
+    uint32_t block;         /* the next one */
+    uint32_t lost;          /* 1 + the block that is not valid; 0: none */
+    bool is_rotten;         /* no crash explains that block */
+};
+enum log_batch_status {
+    LOG_BATCH_OPEN,   /* it has more blocks */
+    LOG_BATCH_WHOLE,  /* if need be, with the help of its parity */
+    LOG_BATCH_BROKEN, /* no batch begins at the first block, or too much of it is lost */
+};
+enum log_batch_status log_decoder_put(struct log_decoder *decoder, const uint8_t *block);
+
+/* --- segment header; the last block of a segment may repeat it --- */
 
 void log_header_encode(uint8_t *block, const uint8_t log_id[LOG_ID_BYTES], uint64_t segment);
 /* ERR_CORRUPT, ERR_UNSUPPORTED (version), ERR_MISMATCH (another log or segment). */

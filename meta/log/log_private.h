@@ -25,10 +25,12 @@ struct meta_log {
     uint64_t sequence_durable;
     bool failed;
     bool closing;
-    bool rolls;       /* the next batch begins a segment */
-    bool preparing;   /* a spare is being made, and has its space already */
-    bool no_space;    /* no further segment could be made */
-    uint32_t starved; /* writes that wait for space */
+    bool wants_parity;        /* meta_log_set_parity */
+    bool rolls;               /* the next batch begins a segment */
+    bool preparing;           /* a spare is being made, and has its space already */
+    bool no_space;            /* no further segment could be made */
+    uint32_t bad_block_count; /* that the start found */
+    uint32_t starved;         /* writes that wait for space */
     struct signal to_write;
     struct signal to_fill;
     struct signal progress;

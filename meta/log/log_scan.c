@@ -10,6 +10,7 @@ static_assert(WINDOW_BYTES % LOG_BLOCK_BYTES == 0);
 /* The first batch of a segment, if whole. */
 struct head {
     bool whole;
+    bool lacks_header;
     struct log_segment_record before;
 };
 
@@ -78,61 +79,83 @@ static enum err block_at(struct scanner *scanner, uint32_t segment, uint64_t off
     return OK;
 }
 
-static enum err classify(struct scanner *scanner, uint32_t segment, uint64_t offset,
-                         uint64_t sequence, enum log_block_kind *out_kind,
-                         struct log_stamp *out_stamp, const uint8_t **out_block)
+static struct log_place place_of(const struct scanner *scanner, uint32_t segment, uint64_t offset)
 {
     struct log_place place = {.segment = scanner->source->segments[segment].number,
                               .offset = offset};
     memcpy(place.log_id, scanner->source->log_id, LOG_ID_BYTES);
-    TRY(block_at(scanner, segment, offset, out_block));
-    *out_kind = log_block_classify(*out_block, &place, sequence, out_stamp);
+    return place;
+}
+
+static enum err check_header(struct scanner *scanner, uint32_t segment, uint64_t offset)
+{
+    const uint8_t *block = NULL;
+    TRY(block_at(scanner, segment, offset, &block));
+    return log_header_check(block, scanner->source->log_id,
+                            scanner->source->segments[segment].number);
+}
+
+/* The copy of the header counts as unwritten. */
+static enum err classify(struct scanner *scanner, uint32_t segment, uint64_t offset,
+                         uint64_t sequence, enum log_block_kind *out_kind,
+                         struct log_stamp *out_stamp)
+{
+    struct log_place place = place_of(scanner, segment, offset);
+    const uint8_t *block = NULL;
+    TRY(block_at(scanner, segment, offset, &block));
+    *out_kind = log_block_classify(block, &place, sequence, out_stamp);
+    if (*out_kind == LOG_BLOCK_ROTTEN &&
+        offset + LOG_BLOCK_BYTES == segment_bytes(scanner, segment) &&
+        log_header_check(block, place.log_id, place.segment) == OK)
+        *out_kind = LOG_BLOCK_EMPTY;
     return OK;
 }
 
-/* Collect the stream of the batch at a place. *out_stamp is that of its first block; *out_whole
- * is false when any block of it is not valid. */
+/* Collect the stream of the batch at a place, as far as it is there. */
 static enum err read_batch(struct scanner *scanner, uint32_t segment, uint64_t offset,
-                           struct log_stamp *out_stamp, bool *out_whole)
+                           struct log_decoder *out_batch, bool *out_whole)
 {
     bytes_clear(&scanner->stream);
-    *out_whole = false;
-    uint64_t length = segment_bytes(scanner, segment);
-    uint32_t count = 1;
-    for (uint32_t i = 0; i < count; i++, offset += LOG_BLOCK_BYTES) {
-        enum log_block_kind kind;
-        struct log_stamp stamp;
+    *out_batch =
+        (struct log_decoder){.place = place_of(scanner, segment, offset),
+                             .sequence = scanner->state != NULL ? scanner->state->sequence + 1 : 1,
+                             .stream = &scanner->stream};
+    enum log_batch_status status = LOG_BATCH_OPEN;
+    while (status == LOG_BATCH_OPEN && out_batch->place.offset < segment_bytes(scanner, segment)) {
         const uint8_t *block = NULL;
-        if (offset >= length)
-            return OK;
-        TRY(classify(scanner, segment, offset, 1, &kind, &stamp, &block));
-        if (kind != LOG_BLOCK_VALID || stamp.block != i)
-            return OK;
-        if (i == 0)
-            *out_stamp = stamp;
-        count = out_stamp->block_count;
-        if (stamp.block_count != count || stamp.sequence != out_stamp->sequence)
-            return OK;
-        log_block_payload(block, &stamp, &scanner->stream);
+        TRY(block_at(scanner, segment, out_batch->place.offset, &block));
+        status = log_decoder_put(out_batch, block);
     }
-    assert(!scanner->stream.overflow);
-    *out_whole = true;
+    *out_whole = status == LOG_BATCH_WHOLE;
     return OK;
+}
+
+static void note_bad_block(struct scanner *scanner, uint32_t segment, uint64_t offset)
+{
+    scanner->scan->bad_block_count++;
+    scanner->scan->bad_segment = scanner->source->segments[segment].number;
+    scanner->scan->bad_offset = offset;
 }
 
 /* --- where segments say that others end --- */
 
 static enum err read_head(struct scanner *scanner, uint32_t segment, struct head *out_head)
 {
-    const uint8_t *block = NULL;
     uint64_t number = scanner->source->segments[segment].number;
+    uint64_t length = segment_bytes(scanner, segment);
     *out_head = (struct head){0};
-    if (segment_bytes(scanner, segment) < LOG_HEADER_BYTES)
+    if (length < LOG_HEADER_BYTES)
         return FAIL(ERR_CORRUPT, "log segment=%" PRIu64 " is shorter than its header", number);
-    TRY(block_at(scanner, segment, 0, &block));
-    TRY(log_header_check(block, scanner->source->log_id, number));
-    struct log_stamp stamp;
-    TRY(read_batch(scanner, segment, LOG_HEADER_BYTES, &stamp, &out_head->whole));
+    enum err err = check_header(scanner, segment, 0);
+    if (err != ERR_CORRUPT)
+        TRY(err);
+    out_head->lacks_header = err != OK;
+    struct log_decoder batch;
+    TRY(read_batch(scanner, segment, LOG_HEADER_BYTES, &batch, &out_head->whole));
+    /* A batch proves by itself where it belongs. Without one, only the copy of the header tells a
+     * spare from a segment that has lost all its contents. */
+    if (!out_head->whole && out_head->lacks_header)
+        return check_header(scanner, segment, length - LOG_HEADER_BYTES);
     if (!out_head->whole)
         return OK;
     struct slice stream = bytes_slice(&scanner->stream);
@@ -201,19 +224,25 @@ static enum err judge_end(struct scanner *scanner, uint32_t segment, uint64_t of
     const struct log_source *source = scanner->source;
     struct log_scan *scan = scanner->scan;
     uint64_t sequence = scanner->state->sequence + 1;
+    /* Had the next batch been written in full, its parity would have made up for one block. */
+    bool excuses_block = scanner->state->promises_parity;
     if (offset == LOG_HEADER_BYTES)
         scan->used[segment] = false; /* nothing in it was ever acknowledged */
     scan->end = LOG_END_CLEAN;
     scan->segment = source->segments[segment].number;
     scan->offset = offset;
     for (uint32_t i = segment; i < source->segment_count; i++) {
-        bool clean = true;
+        bool clean = true, is_sound = !scanner->heads[i].lacks_header;
         uint64_t at = i == segment ? offset : LOG_HEADER_BYTES;
         for (; at < segment_bytes(scanner, i); at += LOG_BLOCK_BYTES) {
             enum log_block_kind kind;
             struct log_stamp stamp = {0};
-            const uint8_t *block = NULL;
-            TRY(classify(scanner, i, at, sequence, &kind, &stamp, &block));
+            TRY(classify(scanner, i, at, sequence, &kind, &stamp));
+            if (kind == LOG_BLOCK_ROTTEN && excuses_block) {
+                note_bad_block(scanner, i, at);
+                excuses_block = is_sound = false;
+                continue;
+            }
             const char *reason = damage_of(kind, &stamp, sequence);
             bool own = kind == LOG_BLOCK_VALID && stamp.sequence == sequence;
             if (own && i == segment && at - stamp.block * (uint64_t)LOG_BLOCK_BYTES != offset)
@@ -224,7 +253,7 @@ static enum err judge_end(struct scanner *scanner, uint32_t segment, uint64_t of
                 return rotten(scanner, segment, offset, reason);
             clean &= kind == LOG_BLOCK_EMPTY;
         }
-        scan->clean[i] = clean && !scan->used[i];
+        scan->clean[i] = clean && is_sound && !scan->used[i];
         if (!clean)
             scan->end = LOG_END_TORN;
     }
@@ -237,12 +266,13 @@ static enum err judge_end(struct scanner *scanner, uint32_t segment, uint64_t of
 static enum err take_batch(struct scanner *scanner, uint32_t segment, uint64_t offset, bool first,
                            bool *out_taken)
 {
-    struct log_stamp stamp;
+    struct log_decoder decoded;
     bool whole = false;
     *out_taken = false;
-    TRY(read_batch(scanner, segment, offset, &stamp, &whole));
+    TRY(read_batch(scanner, segment, offset, &decoded, &whole));
     if (!whole)
         return OK;
+    struct log_stamp stamp = decoded.stamp;
     uint64_t expected = scanner->state->sequence + 1;
     bool in_order = first ? stamp.sequence >= expected : stamp.sequence == expected;
     if (!in_order)
@@ -251,11 +281,15 @@ static enum err take_batch(struct scanner *scanner, uint32_t segment, uint64_t o
                               .segment = scanner->source->segments[segment].number,
                               .offset = offset,
                               .block_count = stamp.block_count,
+                              .flags = stamp.flags,
+                              .has_lost_block = decoded.lost != 0,
                               .stream = bytes_slice(&scanner->stream)};
     enum err err = log_state_batch(scanner->state, &batch);
     if (err == ERR_CORRUPT)
         return rotten(scanner, segment, offset, "a batch is inconsistent with earlier batches");
     TRY(err);
+    if (decoded.is_rotten)
+        note_bad_block(scanner, segment, offset + (uint64_t)(decoded.lost - 1) * LOG_BLOCK_BYTES);
     *out_taken = true;
     return OK;
 }
@@ -317,6 +351,8 @@ static enum err scan_all(struct scanner *scanner)
     for (uint32_t i = 0; i < source->segment_count; i++) {
         scanner->scan->segment = source->segments[i].number;
         TRY(read_head(scanner, i, &scanner->heads[i]));
+        if (scanner->heads[i].lacks_header)
+            note_bad_block(scanner, i, 0);
     }
     if (source->segment_count == 0)
         return OK;
@@ -383,13 +419,13 @@ static enum err salvage_segment(struct scanner *scanner, struct salvage *salvage
     salvage->term = 0; /* a segment begins by repeating it */
     while (offset < limit && !salvage->has_ended) {
         struct log_location place = {scanner->source->segments[segment].number, offset};
-        struct log_stamp stamp;
+        struct log_decoder batch;
         bool is_whole = false;
-        TRY(read_batch(scanner, segment, offset, &stamp, &is_whole));
+        TRY(read_batch(scanner, segment, offset, &batch, &is_whole));
         salvage_records(salvage, bytes_slice(&scanner->stream), place);
         if (!is_whole)
             salvage->term = 0; /* the rest may have had a truncation */
-        offset += (is_whole ? stamp.block_count : 1) * (uint64_t)LOG_BLOCK_BYTES;
+        offset += (is_whole ? batch.stamp.block_count : 1) * (uint64_t)LOG_BLOCK_BYTES;
     }
     return OK;
 }

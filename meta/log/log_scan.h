@@ -4,7 +4,8 @@
  * Batches are read in order up to the first that is not whole. There the log ends (all zero
  * behind), was torn by a crash (nothing at or behind this place was ever acknowledged), or is
  * damaged. A segment that was followed by another one ends where the
- * other says; bytes behind that place mean nothing. */
+ * other says; bytes behind that place mean nothing. Where batches have parity, one bad block
+ * anywhere changes nothing. */
 #pragma once
 #include "log_state.h"
 
@@ -36,6 +37,9 @@ struct log_scan {
     uint64_t segment;
     uint64_t offset;
     const char *reason;
+    /* Damage that cost nothing, and the place of the last such block. */
+    uint32_t bad_block_count;
+    uint64_t bad_segment, bad_offset;
     bool *used;  /* per segment: part of the log */
     bool *clean; /* per segment: nothing but a header and zeros */
 };

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 enum {
-    ELECTION_BYTES = 4 * LOG_BLOCK_BYTES,
+    ELECTION_BYTES = 4 * LOG_BLOCK_BYTES, /* a vote, a no-op, and the parity that was promised */
     AMPLE_SEGMENTS = 16,
 };
 #define START_FILLED_BYTES META_LOG_SEGMENT_BYTES_FIRST
@@ -119,14 +119,33 @@ static bool waits_for_start(const struct meta_log *log)
            !log->failed;
 }
 
+/* For one spare that lacks it. False: there is none. A failure costs the spare only its
+ * protection, and is not repeated. */
+static bool repeat_a_header(struct io *io, struct meta_log *log)
+{
+    for (uint32_t i = 0; log->wants_parity && i < log->spare_count; i++) {
+        if (log->spares[i]->repeats_header)
+            continue;
+        struct log_file *file = log_file_ref(log->spares[i]);
+        (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
+        file->repeats_header = true;
+        (void)log_file_repeat_header(io, log->options.id, file);
+        log_file_unref(file);
+        return true;
+    }
+    return false;
+}
+
 void log_filler_fiber(struct io *io, void *argument)
 {
     struct meta_log *log = argument;
     uint64_t begin_ns = io_now_ns(io) + START_FILL_DELAY_NS;
     while (waits_for_start(log) && io_now_ns(io) < begin_ns)
-        if (signal_wait(io, &log->to_fill, begin_ns) == ERR_CANCELED)
+        if (!repeat_a_header(io, log) && signal_wait(io, &log->to_fill, begin_ns) == ERR_CANCELED)
             return;
     while (!log->closing && !log->failed) {
+        if (repeat_a_header(io, log))
+            continue;
         if (log->spare_count == META_LOG_SPARES) {
             if (signal_wait(io, &log->to_fill, FOREVER_NS) == ERR_CANCELED)
                 return;
@@ -165,9 +184,8 @@ enum err log_find_place(struct io *io, struct meta_log *log, struct log_file *la
     if (err != ERR_NO_SPACE)
         return err;
     /* A log that can be cut needs room only to elect a leader; replaying it then frees more. */
-    if (last != NULL &&
-        last->offset + (log->state.segment_count > 1 ? ELECTION_BYTES : log_start_bytes(last)) <=
-            last->bytes) {
+    if (last != NULL && (log->state.segment_count > 1 ? ELECTION_BYTES : log_start_bytes(last)) <=
+                            log_file_free_bytes(last)) {
         TRY(log_file_clear_rest(io, last));
         log->current = log_file_ref(last);
         note_no_space(log);

@@ -355,6 +355,9 @@ enum err log_state_batch(struct log_state *state, const struct log_batch *batch)
     }
     uint64_t bytes = (uint64_t)batch->block_count * LOG_BLOCK_BYTES;
     last_segment(state)->bytes += bytes;
+    last_segment(state)->is_exposed |=
+        (batch->flags & LOG_HAS_PARITY) == 0 || batch->has_lost_block;
+    state->promises_parity = (batch->flags & LOG_PROMISES_PARITY) != 0;
     state->sequence = batch->sequence;
     state->end = batch->offset + bytes;
     return OK;

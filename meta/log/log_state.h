@@ -44,7 +44,8 @@ struct log_segment_mark {
 struct log_segment {
     uint64_t number;
     uint64_t first_sequence;
-    uint64_t bytes; /* of its batches */
+    uint64_t bytes;  /* of its batches */
+    bool is_exposed; /* one of them has no parity, or has lost a block */
     struct log_segment_mark *marks;
     uint32_t mark_count, mark_capacity;
 };
@@ -54,8 +55,9 @@ struct log_state {
     struct log_segment *segments; /* the last one is being written */
     uint32_t group_count;
     uint32_t segment_count, segment_capacity;
-    uint64_t sequence; /* of the last batch */
-    uint64_t end;      /* offset behind it in its segment */
+    uint64_t sequence;    /* of the last batch */
+    uint64_t end;         /* offset behind it in its segment */
+    bool promises_parity; /* for the next batch */
 };
 
 void log_state_deinit(struct log_state *state);
@@ -76,6 +78,8 @@ struct log_batch {
     uint64_t segment;
     uint64_t offset;
     uint32_t block_count;
+    uint16_t flags; /* enum log_flag */
+    bool has_lost_block;
     struct slice stream;
 };
 /* Take the next batch. ERR_CORRUPT, ERR_UNSUPPORTED; after an error the state is of no use. */

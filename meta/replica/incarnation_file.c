@@ -22,6 +22,7 @@ enum {
 static_assert(BODY_AT + META_INCARNATION_BYTES_MAX + CRC_BYTES <= FILE_BYTES_MAX);
 static const char magic[VERSION_AT] = {'S', 'H', 'A', 'L', 'E', 'I', 'N', 'C'};
 #define CURRENT "incarnation"
+#define COPY "incarnation-copy" /* of CURRENT, for a drive that is the only one (I730) */
 #define PENDING "incarnation-pending"
 
 static char *path_beside(const char *directory, const char *name)
@@ -65,7 +66,10 @@ static enum err read_drive(struct io *io, const char *directory, const uint8_t *
         err = ERR_NOT_FOUND; /* the recovery was interrupted before it changed the log */
     if (err != ERR_NOT_FOUND)
         return err;
-    return read_file(io, directory, CURRENT, cluster_id, out_incarnation);
+    err = read_file(io, directory, CURRENT, cluster_id, out_incarnation);
+    bool is_damaged = err == ERR_CORRUPT || err == ERR_IO;
+    return is_damaged && read_file(io, directory, COPY, cluster_id, out_incarnation) == OK ? OK
+                                                                                           : err;
 }
 
 static enum err merge(const char *directory, const struct meta_incarnation *found,
@@ -143,15 +147,26 @@ enum err incarnation_announce(struct io *io, const char *directory, const uint8_
     return io_sync_parent(io, directory);
 }
 
+static enum err update_file(struct io *io, const char *directory, const char *name,
+                            const uint8_t *cluster_id, const struct meta_incarnation *incarnation)
+{
+    struct meta_incarnation found;
+    if (read_file(io, directory, name, cluster_id, &found) == OK &&
+        meta_incarnation_compare(incarnation, &found) == META_INCARNATION_SAME)
+        return OK;
+    return write_file(io, directory, name, cluster_id, incarnation);
+}
+
 enum err meta_incarnation_store(struct io *io, const char *directory, const uint8_t cluster_id[16],
                                 const struct meta_incarnation *incarnation)
 {
-    struct meta_incarnation found;
     if (incarnation->number == 0)
         return OK;
-    if (read_file(io, directory, CURRENT, cluster_id, &found) != OK ||
-        meta_incarnation_compare(incarnation, &found) != META_INCARNATION_SAME)
-        TRY(write_file(io, directory, CURRENT, cluster_id, incarnation));
+    TRY(update_file(io, directory, CURRENT, cluster_id, incarnation));
+    if (update_file(io, directory, COPY, cluster_id, incarnation) != OK) {
+        AUTO_STRING copy = path_beside(directory, COPY);
+        (void)io_unlink(io, copy); /* a full drive does without it */
+    }
     /* Also when it was there: the process that renamed it may have been killed before its sync. */
     TRY(io_sync_parent(io, directory));
     AUTO_STRING pending = path_beside(directory, PENDING);
@@ -163,7 +178,7 @@ enum err meta_incarnation_store(struct io *io, const char *directory, const uint
 
 enum err incarnation_forget(struct io *io, const char *directory, const char *keep_in)
 {
-    static const char *const names[] = {PENDING, CURRENT};
+    static const char *const names[] = {PENDING, COPY, CURRENT};
     for (unsigned i = 0; i < sizeof names / sizeof names[0]; i++) {
         AUTO_STRING path = path_beside(directory, names[i]);
         AUTO_STRING kept = keep_in == NULL ? NULL : mem_format("%s/%s", keep_in, names[i]);

@@ -1,43 +1,16 @@
 /* See offline_log.h. Judged by log_scan.c, as at a start; but nothing is deleted or synced. */
 #include "offline_log.h"
 #include "base/array.h"
-#include "base/crc.h"
-#include "base/encode.h"
 #include "base/mem.h"
-#include "base/text.h"
-#include "base/text_list.h"
+#include "identity_file.h"
 #include "log_files.h"
+#include "log_reader.h"
 #include "read.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
-enum {
-    CHUNK_BYTES = 1 << 20,
-    NAMES_BYTES_MAX = 4 << 20,
-    NUMBER_CHARS = 16,
-    READ_ERRORS_MAX = 64, /* each can take a drive seconds */
-    /* docs/internals/formats/log.md#raft-log: identity */
-    IDENTITY_BYTES = 4096,
-    IDENTITY_VERSION = 1,
-    IDENTITY_VERSION_AT = 8,
-    IDENTITY_CLUSTER_AT = 16,
-    IDENTITY_LOG_AT = 32,
-    IDENTITY_REPLICA_AT = 48,
-    IDENTITY_GROUP_AT = 56,
-    IDENTITY_CRC_AT = 64,
-};
-static const char identity_magic[8] = {'S', 'H', 'A', 'L', 'E', 'M', 'T', 'A'};
-#define SEGMENT_PREFIX "segment-"
-
-struct reader {
-    struct io *io;
-    struct log_scan_segment *segments;
-    struct file **files;
-    uint32_t count;
-    struct buf *buf;
-    uint32_t error_count;
-};
+enum { SALVAGE_READ_ERRORS_MAX = 64 }; /* each can take a drive seconds */
 
 void offline_log_deinit(struct offline_log *log)
 {
@@ -60,107 +33,18 @@ static enum err load_identity(struct io *io, const char *replica, struct offline
     AUTO_STRING path = mem_format("%s/identity", replica);
     AUTO(file) file = NULL;
     TRY(io_open(io, path, 0, &file));
-    AUTO(buf) buf = buf_new(IDENTITY_BYTES);
-    size_t bytes = 0;
-    memset(buf->data, 0, IDENTITY_BYTES);
-    enum err err = io_read(io, file, buf, 0, IDENTITY_BYTES, 0, &bytes);
-    if (err == ERR_IO) {
-        damaged(log, path, 0, "read error");
+    struct identity_file identity;
+    enum err err = identity_file_read(io, file, &identity);
+    if (err == ERR_IO || err == ERR_CORRUPT) {
+        damaged(log, path, 0, err == ERR_IO ? "read error" : "replica identity checksum mismatch");
         return OK;
     }
     TRY(err);
-    const uint8_t *at = buf->data;
-    if (memcmp(at, identity_magic, sizeof identity_magic) != 0 ||
-        load_u32(at + IDENTITY_CRC_AT) != crc32c_update(0, slice_of(at, IDENTITY_CRC_AT))) {
-        damaged(log, path, 0, "replica identity checksum mismatch");
-        return OK;
-    }
-    if (load_u32(at + IDENTITY_VERSION_AT) != IDENTITY_VERSION)
-        return FAIL(ERR_UNSUPPORTED, "%s has unsupported version=%" PRIu32, path,
-                    load_u32(at + IDENTITY_VERSION_AT));
-    memcpy(log->found.cluster_id, at + IDENTITY_CLUSTER_AT, 16);
-    memcpy(log->log_id, at + IDENTITY_LOG_AT, LOG_ID_BYTES);
-    log->found.replica_id = load_u64(at + IDENTITY_REPLICA_AT);
-    log->found.group_id = load_u64(at + IDENTITY_GROUP_AT);
-    return OK;
-}
-
-/* --- segments --- */
-
-static void reader_deinit(struct reader *reader)
-{
-    for (uint32_t i = 0; i < reader->count; i++)
-        file_close(reader->files[i]);
-    mem_free(reader->files);
-    mem_free(reader->segments);
-    if (reader->buf != NULL)
-        buf_unref(reader->buf);
-}
-
-/* False for what is no segment: a start clears the one being made away and refuses others. */
-static bool parse_name(const char *name, uint64_t *out_number)
-{
-    uint8_t bytes[NUMBER_CHARS / 2];
-    struct slice text = slice_of_text(name);
-    if (!slice_starts_with(text, SLICE_LITERAL(SEGMENT_PREFIX)) ||
-        text_parse_hex(slice_skip(text, sizeof SEGMENT_PREFIX - 1), bytes, sizeof bytes) != OK)
-        return false;
-    *out_number = 0;
-    for (size_t i = 0; i < sizeof bytes; i++)
-        *out_number = *out_number << 8 | bytes[i];
-    return *out_number != 0;
-}
-
-static char *segment_path(const struct offline_log *log, uint64_t number)
-{
-    return mem_format("%s/" SEGMENT_PREFIX "%016" PRIx64, log->directory, number);
-}
-
-static enum err open_segment(struct reader *reader, const struct offline_log *log, uint64_t number)
-{
-    AUTO_STRING path = segment_path(log, number);
-    AUTO(file) file = NULL;
-    struct file_info info;
-    TRY(io_open(reader->io, path, FILE_DIRECT, &file));
-    TRY(io_file_info(reader->io, file, &info));
-    if (info.bytes > UINT32_MAX)
-        return FAIL(ERR_CORRUPT, "%s is too large bytes=%" PRIu64, path, info.bytes);
-    size_t count = reader->count + (size_t)1;
-    ARRAY_RESIZE(reader->segments, count);
-    ARRAY_RESIZE(reader->files, count);
-    reader->segments[reader->count] =
-        (struct log_scan_segment){.number = number, .bytes = info.bytes};
-    reader->files[reader->count++] = TAKE(file);
-    return OK;
-}
-
-static enum err open_segments(struct reader *reader, const struct offline_log *log)
-{
-    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
-    TRY(io_list_directory(reader->io, log->directory, &names));
-    TEXT_LIST_EACH (name, &names) {
-        uint64_t number = 0;
-        if (parse_name(name, &number))
-            TRY(open_segment(reader, log, number));
-    }
-    return OK;
-}
-
-static enum err read_segment(void *context, uint32_t index, uint64_t offset, size_t bytes,
-                             uint8_t *out)
-{
-    struct reader *reader = context;
-    while (bytes > 0) {
-        size_t count = bytes < CHUNK_BYTES ? bytes : CHUNK_BYTES;
-        size_t got = 0;
-        TRY(io_read(reader->io, reader->files[index], reader->buf, 0, count, offset, &got));
-        if (got < count)
-            return FAIL(ERR_IO, "%s was truncated", file_path(reader->files[index]));
-        memcpy(out, reader->buf->data, count);
-        out += count;
-        offset += count;
-        bytes -= count;
-    }
+    memcpy(log->found.cluster_id, identity.replica.cluster_id, sizeof log->found.cluster_id);
+    memcpy(log->log_id, identity.log_id, LOG_ID_BYTES);
+    log->found.bad_sector_count = identity.has_damaged_copy;
+    log->found.replica_id = identity.replica.replica_id;
+    log->found.group_id = identity.replica.group_id;
     return OK;
 }
 
@@ -176,25 +60,19 @@ static const char *reason_of(enum err err)
 
 static enum err scan_segments(struct io *io, struct offline_log *log)
 {
-    struct reader reader = {.io = io, .buf = buf_new(CHUNK_BYTES)};
+    AUTO_VALUE(log_reader) reader = {0};
     struct log_scan scan = {.end = LOG_END_CLEAN};
-    enum err err = open_segments(&reader, log);
-    if (err == OK) {
-        struct log_source source = {.segments = reader.segments,
-                                    .segment_count = reader.count,
-                                    .read = read_segment,
-                                    .context = &reader};
-        memcpy(source.log_id, log->log_id, LOG_ID_BYTES);
-        err = log_scan(&source, &log->state, &scan);
-    }
-    reader_deinit(&reader);
-    AUTO_STRING path = segment_path(log, scan.segment);
+    enum err err = log_reader_open(io, log->directory, log->log_id, 0, &reader);
+    if (err == OK)
+        err = log_reader_scan(&reader, &log->state, &scan);
+    AUTO_STRING path = log_segment_path(log->directory, scan.segment);
     bool is_damage = err == ERR_CORRUPT || err == ERR_MISMATCH || err == ERR_IO;
     if (is_damage || err == ERR_NOT_FOUND)
         damaged(log, is_damage && scan.segment != 0 ? path : log->directory, 0,
                 is_damage ? reason_of(err) : "the log is missing");
     else if (err == OK && scan.end == LOG_END_ROTTEN)
         damaged(log, path, scan.offset, scan.reason);
+    log->found.bad_sector_count += scan.bad_block_count;
     log->found.torn = err == OK && scan.end == LOG_END_TORN;
     log_scan_deinit(&scan);
     return is_damage || err == ERR_NOT_FOUND ? OK : err;
@@ -341,36 +219,15 @@ enum err offline_log_read(struct io *io, const struct offline_log *log, uint64_t
 
 /* --- entries behind damage --- */
 
-static enum err read_around_errors(void *context, uint32_t index, uint64_t offset, size_t bytes,
-                                   uint8_t *out)
-{
-    struct reader *reader = context;
-    enum err err = read_segment(reader, index, offset, bytes, out);
-    if (err != ERR_IO)
-        return err;
-    for (size_t at = 0; at < bytes; at += LOG_BLOCK_BYTES) {
-        err = read_segment(reader, index, offset + at, LOG_BLOCK_BYTES, out + at);
-        if (err != ERR_IO || ++reader->error_count > READ_ERRORS_MAX)
-            TRY(err);
-        else
-            memset(out + at, 0, LOG_BLOCK_BYTES);
-    }
-    return OK;
-}
-
 enum err offline_log_salvage(struct io *io, const char *replica, struct log_location from,
                              log_sighting_fn *visit, void *context)
 {
     AUTO_VALUE(offline_log) log = {.directory = mem_format("%s/log", replica)};
-    AUTO_VALUE(reader) reader = {.io = io, .buf = buf_new(CHUNK_BYTES)};
+    AUTO_VALUE(log_reader) reader = {0};
     TRY(load_identity(io, replica, &log));
     if (log.found.replica_id == 0)
         return FAIL(ERR_CORRUPT, "damaged replica identity directory=%s", replica);
-    TRY(open_segments(&reader, &log));
-    struct log_source source = {.segments = reader.segments,
-                                .segment_count = reader.count,
-                                .read = read_around_errors,
-                                .context = &reader};
-    memcpy(source.log_id, log.log_id, LOG_ID_BYTES);
-    return log_salvage(&source, log.found.group_id, from, visit, context);
+    TRY(log_reader_open(io, log.directory, log.log_id, 0, &reader));
+    reader.errors_left = SALVAGE_READ_ERRORS_MAX;
+    return log_salvage(&reader.source, log.found.group_id, from, visit, context);
 }

@@ -294,6 +294,7 @@ static enum err act_write(struct meta_server *server, const struct raft_output *
         log_speed_note_write(&server->log_speed, output->token.sequence, output->token.last_index,
                              pending->begun_ns);
     list_push_back(&server->writes, &pending->node);
+    meta_log_set_parity(server->log, server_wants_log_parity(server));
     return meta_log_append(server->log, &write, &pending->ticket);
 }
 
@@ -448,6 +449,7 @@ static enum err start(struct io *io, struct meta_server *server)
     server->applied = server->committed = server->flushed = server->position.index;
     server->applied_term = 0; /* of this life: nothing yet */
     TRY(make_raft(server));
+    TRY(server_parity_begin(io, server));
     TRY(server_split_recover(io, server));
     if (server->seams.reads_only) {
         server->reads_only = true;

@@ -91,6 +91,7 @@ static void apply_on_lane(struct lane *lane, void *argument)
     if (job->err == OK)
         job->err = err;
     job->position = state_position(job->state);
+    server_parity_read_level(lane, job->server);
 }
 
 /* Entries to apply next: from raft's memory, where they stay until applied, or else from the

@@ -16,6 +16,7 @@
 #include "runtime/sync.h"
 #include "server_group.h"
 #include "server_owner.h"
+#include "server_parity.h"
 #include "server_purge.h"
 #include "state.h"
 
@@ -133,6 +134,7 @@ struct meta_server {
     bool reclaiming;            /* the space of deleted objects is being freed */
     struct signal stops;        /* woken when the replica stops */
     struct server_purge purge;
+    struct server_parity parity;
 
     /* server_split.h */
     uint64_t split_proposed; /* index of the last Split that it proposed in this term */

@@ -4,11 +4,10 @@
  *     log/                 segments (log_files.h)
  *     state/<replica>/     the store
  *     split-.../           the replica of a child group, until it starts (server_split.h) */
-#include "base/crc.h"
-#include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
+#include "identity_file.h"
 #include "runtime/lane_pool.h"
 #include "server_core.h"
 #include "server_split.h"
@@ -17,22 +16,11 @@
 #include <string.h>
 
 enum {
-    IDENTITY_BYTES = 4096,
-    IDENTITY_VERSION = 1,
-    /* layout */
-    IDENTITY_MAGIC_AT = 0,
-    IDENTITY_VERSION_AT = 8,
-    IDENTITY_CLUSTER_AT = 16,
-    IDENTITY_LOG_AT = 32,
-    IDENTITY_REPLICA_AT = 48,
-    IDENTITY_GROUP_AT = 56,
-    IDENTITY_CRC_AT = 64,
     NAMES_BYTES_MAX = 1 << 20,
     BLOB_BYTES_MIN = 4096,
     LANE_IDLE_MS = 2 * SERVER_TICK_ENTRY_MS,
     STATE_WRITE_BUFFER_BYTES = 32 << 20, /* fewer and larger files of the first level */
 };
-static const char identity_magic[8] = {'S', 'H', 'A', 'L', 'E', 'M', 'T', 'A'};
 #define SCRATCH_PREFIX "reading-"
 
 static char *path_in(const struct meta_server *server, const char *name)
@@ -50,52 +38,31 @@ char *server_store_path(const char *directory, uint64_t replica_id)
 static enum err write_identity(struct io *io, const struct meta_server *server,
                                const uint8_t log_id[LOG_ID_BYTES])
 {
-    AUTO_STRING path_new = path_in(server, "identity.new");
-    AUTO_STRING path = path_in(server, "identity");
-    AUTO(file) file = NULL;
-    AUTO(buf) buf = buf_new(IDENTITY_BYTES);
-    uint8_t *at = buf->data;
-    memset(at, 0, IDENTITY_BYTES);
-    memcpy(at + IDENTITY_MAGIC_AT, identity_magic, sizeof identity_magic);
-    store_u32(at + IDENTITY_VERSION_AT, IDENTITY_VERSION);
-    memcpy(at + IDENTITY_CLUSTER_AT, server->options.cluster_id, 16);
-    memcpy(at + IDENTITY_LOG_AT, log_id, LOG_ID_BYTES);
-    store_u64(at + IDENTITY_REPLICA_AT, server->options.replica_id);
-    store_u64(at + IDENTITY_GROUP_AT, server->options.group_id);
-    store_u32(at + IDENTITY_CRC_AT, crc32c_update(0, slice_of(at, IDENTITY_CRC_AT)));
-    TRY(io_open(io, path_new, FILE_WRITE | FILE_CREATE | FILE_EXCLUSIVE, &file));
-    struct io_part part = {.buf = buf, .bytes = IDENTITY_BYTES};
-    TRY(io_write(io, file, &part, 1, 0, 0));
-    TRY(io_sync(io, file));
-    return io_rename(io, path_new, path);
+    struct identity_file identity = {.replica = {.replica_id = server->options.replica_id,
+                                                 .group_id = server->options.group_id}};
+    memcpy(identity.replica.cluster_id, server->options.cluster_id,
+           sizeof identity.replica.cluster_id);
+    memcpy(identity.log_id, log_id, LOG_ID_BYTES);
+    return identity_file_create(io, server->directory, &identity);
 }
 
-static enum err decode_identity(const char *directory, const uint8_t *at,
-                                struct meta_replica_identity *out_identity)
+static enum err read_identity(struct io *io, struct file *file, struct identity_file *out_identity)
 {
-    if (memcmp(at + IDENTITY_MAGIC_AT, identity_magic, sizeof identity_magic) != 0 ||
-        load_u32(at + IDENTITY_CRC_AT) != crc32c_update(0, slice_of(at, IDENTITY_CRC_AT))) {
-        log_error("meta: %s/identity is damaged", directory);
-        return FAIL(ERR_CORRUPT, "identity mismatch directory=%s", directory);
-    }
-    if (load_u32(at + IDENTITY_VERSION_AT) != IDENTITY_VERSION) {
-        log_error("meta: %s has format version=%" PRIu32 ", but this release supports %d",
-                  directory, load_u32(at + IDENTITY_VERSION_AT), IDENTITY_VERSION);
-        return FAIL(ERR_UNSUPPORTED, "unsupported identity version directory=%s", directory);
-    }
-    *out_identity = (struct meta_replica_identity){.replica_id = load_u64(at + IDENTITY_REPLICA_AT),
-                                                   .group_id = load_u64(at + IDENTITY_GROUP_AT)};
-    memcpy(out_identity->cluster_id, at + IDENTITY_CLUSTER_AT, sizeof out_identity->cluster_id);
-    return OK;
+    enum err err = identity_file_read(io, file, out_identity);
+    if (err == ERR_CORRUPT)
+        log_error("meta: %s is damaged", file_path(file));
+    if (err == ERR_UNSUPPORTED)
+        log_error("meta: %s has a format version that this release does not support",
+                  file_path(file));
+    return err;
 }
 
-static enum err check_identity(const struct meta_server *server, const uint8_t *at)
+static enum err check_identity(const struct meta_server *server,
+                               const struct meta_replica_identity *identity)
 {
     const struct meta_server_options *options = &server->options;
-    struct meta_replica_identity identity;
-    TRY(decode_identity(server->directory, at, &identity));
-    if (memcmp(identity.cluster_id, options->cluster_id, 16) != 0 ||
-        identity.replica_id != options->replica_id || identity.group_id != options->group_id) {
+    if (memcmp(identity->cluster_id, options->cluster_id, 16) != 0 ||
+        identity->replica_id != options->replica_id || identity->group_id != options->group_id) {
         log_error("meta: %s belongs to another cluster or replica", server->directory);
         return FAIL(ERR_MISMATCH, "identity mismatch directory=%s", server->directory);
     }
@@ -107,12 +74,11 @@ enum err meta_server_identify(struct io *io, const char *directory,
 {
     AUTO_STRING path = mem_format("%s/identity", directory);
     AUTO(file) file = NULL;
-    AUTO(buf) buf = buf_new(IDENTITY_BYTES);
-    size_t bytes = 0;
+    struct identity_file identity;
     TRY(io_open(io, path, 0, &file));
-    memset(buf->data, 0, IDENTITY_BYTES);
-    TRY(io_read(io, file, buf, 0, IDENTITY_BYTES, 0, &bytes));
-    return decode_identity(directory, buf->data, out_identity);
+    TRY(read_identity(io, file, &identity));
+    *out_identity = identity.replica;
+    return OK;
 }
 
 /* Lock and check; the id of the log comes from here. */
@@ -120,8 +86,7 @@ static enum err open_identity(struct io *io, struct meta_server *server,
                               uint8_t out_log_id[LOG_ID_BYTES])
 {
     AUTO_STRING path = path_in(server, "identity");
-    AUTO(buf) buf = buf_new(IDENTITY_BYTES);
-    size_t bytes = 0;
+    struct identity_file identity;
     enum err err = io_open(io, path, FILE_WRITE, &server->identity);
     if (err == ERR_NOT_FOUND)
         log_error("meta: %s is missing; restore it", path);
@@ -130,12 +95,11 @@ static enum err open_identity(struct io *io, struct meta_server *server,
     if (err == ERR_LOCKED)
         log_error("meta: %s is in use by another process", server->directory);
     TRY(err);
-    memset(buf->data, 0, IDENTITY_BYTES);
-    TRY(io_read(io, server->identity, buf, 0, IDENTITY_BYTES, 0, &bytes));
-    TRY(check_identity(server, buf->data));
+    TRY(read_identity(io, server->identity, &identity));
+    TRY(check_identity(server, &identity.replica));
     /* Here and not at the rename: a process that was killed right after it synced nothing. */
     TRY(io_sync_directory(io, server->directory));
-    memcpy(out_log_id, buf->data + IDENTITY_LOG_AT, LOG_ID_BYTES);
+    memcpy(out_log_id, identity.log_id, LOG_ID_BYTES);
     return OK;
 }
 
@@ -188,6 +152,7 @@ enum err server_open_store(struct lane *lane, struct kv_provider *provider, cons
         .write_buffer_bytes = STATE_WRITE_BUFFER_BYTES,
         .blob_bytes_min = BLOB_BYTES_MIN,
         .compacts_in_steps = compacts_in_steps,
+        .has_parity = true,
         .create = create,
         .discard = create,
     };

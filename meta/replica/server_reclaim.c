@@ -259,8 +259,9 @@ void server_reclaim_fiber(struct io *io, void *argument)
         .retry_ticks = job.has_garbage ? PATIENT_TICKS : 0,
     };
     for (;;) {
+        server_parity_tick(io, server);
         uint64_t until_ns = io_lazy_ns(io, io_now_ns(io) + TICK_MS * IO_NS_PER_MS);
-        enum err err = signal_wait(io, &server->stops, until_ns);
+        enum err err = server->stopping ? OK : signal_wait(io, &server->stops, until_ns);
         if (server->stopping || server->failed || err == ERR_CANCELED)
             break;
         release_log_segment(io, server);
@@ -273,4 +274,5 @@ void server_reclaim_fiber(struct io *io, void *argument)
             signal_wake_all(io, &server->to_flush);
     }
     lane_free(reclaimer.lane);
+    server_parity_end(server);
 }

@@ -40,6 +40,14 @@ const struct problem PROBLEMS[] = {
      "has replaced a metadata replica that diverged",
      "check its memory and its drives, then restart it",
      .metric = "shale_meta_hash_mismatches_total", BIT(7), PER_HOST},
+    {"metadata_damaged", SEVERITY_WARNING, check_metric,
+     "has found a damaged sector in its metadata, and lost nothing",
+     "check the drive that its log names, then restart it",
+     .metric = "shale_meta_bad_sectors_total", BIT(30), PER_HOST},
+    {"metadata_unprotected", SEVERITY_WARNING, check_metric,
+     "the metadata has no second copy and no parity, so one bad sector could make it unavailable",
+     "free space on the drive, or end the hold of the upgrade; parity is then added by itself",
+     .metric = "shale_meta_replicas_unprotected", BIT(31), .follows = FAULT_SPACE},
 
     /* --- hosts and drives --- */
     {"host_offline", SEVERITY_ERROR, check_hosts, "is offline",

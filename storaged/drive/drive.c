@@ -89,6 +89,7 @@ static const char *const notes[] = {"metadata-made",
                                     "endpoints.new",
                                     "meta.incarnation",
                                     "meta.incarnation.new",
+                                    "meta.incarnation-copy",
                                     "catalog",
                                     "catalog.new",
                                     "register",
@@ -422,6 +423,14 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
     drive_assert_valid(drive);
 }
 
+void drive_keep_parity(struct io *io, struct drive *drive, struct counter *bad_sectors)
+{
+    if (drive_check_device(drive) != OK || drive_enter(drive) != OK)
+        return;
+    kv_parity_keeper_tick(io, &drive->parity, drive->kv, drive->health.space, bad_sectors);
+    drive_leave(drive);
+}
+
 /* --- opening --- */
 
 static enum err open_identity(struct io *io, struct drive *drive)
@@ -591,6 +600,7 @@ void drive_close(struct io *io, struct drive *drive)
     budget_close(drive->health.space, drive->budgets);
     lane_free(drive->index_lane);
     lane_free(drive->read_lane);
+    kv_parity_keeper_deinit(&drive->parity);
     free_segments(drive);
     for (unsigned i = 0; i < DRIVE_FOOTERS_MAX; i++)
         mem_free(drive->footers[i].cell_crcs);

@@ -14,6 +14,7 @@
 #pragma once
 #include "block_spans.h"
 #include "kv/kv.h"
+#include "kv/parity_keeper.h"
 #include "runtime/budget.h"
 #include "runtime/metrics.h"
 #include "runtime/sync.h"
@@ -163,7 +164,8 @@ struct drive {
     struct lane *index_lane; /* one thread: all writes */
     struct lane *read_lane;  /* of its own, so that a drive that hangs stops no other's lookups */
     struct kv *kv;           /* only between drive_enter and drive_leave */
-    struct index_copy *copy; /* index_copy.h; constant, and NULL without metadata drives */
+    struct kv_parity_keeper parity; /* of `kv`; at home */
+    struct index_copy *copy;        /* index_copy.h; constant, and NULL without metadata drives */
 
     pthread_mutex_t mutex;
     struct segment_file **segments; /* by rising id */
@@ -277,6 +279,8 @@ void drive_check_mount(struct io *io, struct drive *drive);
 struct drive_contents drive_contents_of(struct drive *drive);
 /* Every second: mount, space, seals, deletions, flush. */
 void drive_tick(struct io *io, struct drive *drive, bool checks_mount);
+/* Likewise, for the parity of the index. */
+void drive_keep_parity(struct io *io, struct drive *drive, struct counter *bad_sectors);
 
 /* --- drive_segments.c --- */
 

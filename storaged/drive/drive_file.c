@@ -2,12 +2,13 @@
 #include "storaged/drive_file.h"
 
 #include "base/mem.h"
+#include "runtime/bad_sectors.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>
 
-enum err drive_file_read(struct io *io, const char *directory, const char *name, void *out,
-                         size_t bytes_max, size_t *out_bytes)
+enum err drive_file_salvage(struct io *io, const char *directory, const char *name, void *out,
+                            size_t bytes_max, uint32_t *errors_left, size_t *out_bytes)
 {
     assert(bytes_max <= DRIVE_FILE_BYTES_MAX);
     AUTO_STRING path = mem_format("%s/%s", directory, name);
@@ -15,12 +16,19 @@ enum err drive_file_read(struct io *io, const char *directory, const char *name,
     AUTO(buf) buf = buf_new(DRIVE_FILE_BYTES_MAX);
     size_t bytes = 0;
     TRY(io_open(io, path, 0, &file));
-    enum err err = io_read(io, file, buf, 0, DRIVE_FILE_BYTES_MAX, 0, &bytes);
+    enum err err =
+        io_read_around_errors(io, file, buf, DRIVE_FILE_BYTES_MAX, 0, errors_left, &bytes);
     *out_bytes = bytes < bytes_max ? bytes : bytes_max;
     if (err == OK)
         memcpy(out, buf->data, *out_bytes);
     OPENSSL_cleanse(buf->data, DRIVE_FILE_BYTES_MAX);
     return err;
+}
+
+enum err drive_file_read(struct io *io, const char *directory, const char *name, void *out,
+                         size_t bytes_max, size_t *out_bytes)
+{
+    return drive_file_salvage(io, directory, name, out, bytes_max, &(uint32_t){0}, out_bytes);
 }
 
 static bool says(struct io *io, const char *directory, const char *name, struct slice content)

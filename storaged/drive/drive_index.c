@@ -435,6 +435,7 @@ static void open_job(struct lane *lane, void *argument)
     struct kv_options options = {.disk_bytes = job->drive->health.space->total_bytes,
                                  .create = job->create,
                                  .discard = job->create,
+                                 .has_parity = true,
                                  .resumes = true};
     stale_marks_open(job->drive);
     job->err = kv_open(job->provider, lane, job->path, &options, &job->drive->kv);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "index_rows.h"
+#include "kv/parity.h"
 
 /* --- rows --- */
 
@@ -253,11 +254,17 @@ static enum err compare(struct io *io, const struct comparison *comparison)
 static enum err check_shard(struct io *io, const struct comparison *comparison)
 {
     enum err err = compare(io, comparison);
+    struct drive_survey *drive = comparison->drive;
     if (err != ERR_CORRUPT)
-        return err;
+        TRY(err);
+    if (err == OK && (drive->index_store == NULL || drive->has_bad_index_sector ||
+                      kv_repaired_sectors(drive->index_store) == 0))
+        return OK;
+    drive->has_bad_index_sector = true;
     comparison->found(comparison->context,
-                      &(struct survey_index_finding){.fault = SURVEY_INDEX_UNREADABLE,
-                                                     .directory = comparison->drive->directory});
+                      &(struct survey_index_finding){.fault = err == OK ? SURVEY_INDEX_BAD_SECTOR
+                                                                        : SURVEY_INDEX_UNREADABLE,
+                                                     .directory = drive->directory});
     return OK;
 }
 

@@ -52,6 +52,7 @@ struct drive_survey {
     enum err err;
     enum index_state index_state;
     struct kv *index_store;
+    bool has_bad_index_sector; /* and that was reported */
 };
 
 struct survey {

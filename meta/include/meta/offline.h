@@ -36,6 +36,7 @@ struct meta_offline_log {
     uint64_t group_id;
     uint64_t last_term, last_index; /* of the last intact entry */
     bool torn;                      /* a crash cut off a write that was never acknowledged */
+    uint32_t bad_sector_count;      /* that parity or a second copy makes up for */
     /* Of its newest membership; `old_voters` only while that is a joint one. */
     struct meta_offline_voters voters, old_voters;
     /* Where acknowledged records are damaged: file "" when they are not. */
@@ -97,6 +98,8 @@ bool meta_offline_is_splitting(const struct meta_offline *offline);
 bool meta_offline_has_foreign_blocks(const struct meta_offline *offline);
 /* Read every block of the store and compare checksums; ERR_CORRUPT names the file in the log. */
 enum err meta_offline_verify(struct io *io, struct meta_offline *offline);
+/* That the store's parity has made up for so far. */
+uint64_t meta_offline_bad_sector_count(const struct meta_offline *offline);
 
 /* As the calls of meta/client.h; in addition ERR_CORRUPT: the store is damaged. */
 enum err meta_offline_bucket_find(struct io *io, struct meta_offline *offline, struct slice name,

@@ -21,9 +21,10 @@ struct meta_server_options {
     struct kv_provider *kv; /* where the state store lives */
     struct budget *budget;  /* of its drive; NULL: it has its own */
     struct metrics *metrics;
-    uint64_t log_segment_bytes; /* 0: it grows */
-    uint64_t flush_log_bytes;   /* flush the store after this much log, 0 = 64 MiB */
-    bool drive_may_sleep;       /* runtime/spin_up.h */
+    struct metrics *host_metrics; /* for what the host reports of all groups; NULL: `metrics` */
+    uint64_t log_segment_bytes;   /* 0: it grows */
+    uint64_t flush_log_bytes;     /* flush the store after this much log, 0 = 64 MiB */
+    bool drive_may_sleep;         /* runtime/spin_up.h */
 };
 
 struct meta_replica_identity {

@@ -11,6 +11,9 @@ enum err drive_file_write(struct io *io, const char *directory, const char *name
 /* ERR_NOT_FOUND. `out` has room for `bytes_max`, of which *out_bytes are filled. */
 enum err drive_file_read(struct io *io, const char *directory, const char *name, void *out,
                          size_t bytes_max, size_t *out_bytes);
+/* The same for a file with checksums and redundancy: see io_read_around_errors. */
+enum err drive_file_salvage(struct io *io, const char *directory, const char *name, void *out,
+                            size_t bytes_max, uint32_t *errors_left, size_t *out_bytes);
 /* OK if the name exists, ERR_NOT_FOUND if not. Any other error leaves the question open. */
 enum err drive_file_find(struct io *io, const char *directory, const char *name);
 /* Durable when it returns; OK when there is none. */

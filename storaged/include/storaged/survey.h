@@ -168,6 +168,7 @@ enum survey_index_fault {
     SURVEY_INDEX_NO_RECORD,      /* the row names a place where no such record is */
     SURVEY_INDEX_NO_ROW,     /* no row names the intact record, and no start would scan for it */
     SURVEY_INDEX_UNREADABLE, /* reported once for the drive, without a shard or a place */
+    SURVEY_INDEX_BAD_SECTOR, /* likewise; its parity has made up for it */
 };
 struct survey_index_finding {
     enum survey_index_fault fault;

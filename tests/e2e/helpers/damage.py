@@ -10,7 +10,9 @@ PATTERN = incompressible(72_000)  # so that it can be found on the drive
 
 def kind_of(path):
     """What a file is, by its place: one kind gets the same number of flips as another."""
-    if path.suffix in (".sst", ".blob", ".log") or path.name.startswith(("MANIFEST", "CURRENT", "OPTIONS", "IDENTITY")):
+    if path.suffix in (".sst", ".blob", ".log", ".parity") or path.name.startswith(
+        ("MANIFEST", "CURRENT", "OPTIONS", "IDENTITY")
+    ):
         return f"{path.parent.name}/{path.suffix or path.name.split('-')[0]}"
     return path.parent.name if path.parent.name in ("segments", "log") else path.name
 

@@ -1,12 +1,14 @@
-"""A disk that stops responding on demand. Unlike a frozen file system, it also holds up reads.
+"""A disk that stops responding, or loses a sector, on demand.
 
-It is a loop device on a FUSE file, and stalls while the process that serves the file is stopped. As a program,
-this module is that process: stalling_disk.py FILE. The protocol is that of <linux/fuse.h>, version 7.31.
+It is a loop device on a FUSE file, and stalls while the process that serves the file is stopped. Unlike a frozen file
+system, it also holds up reads. As a program, this module is that process: stalling_disk.py FILE. The protocol is
+that of <linux/fuse.h>, version 7.31.
 """
 
 import contextlib
 import ctypes
 import errno
+import fcntl
 import os
 import signal
 import stat
@@ -22,6 +24,7 @@ FORGET, INTERRUPT, BATCH_FORGET = 2, 36, 42  # these get no reply
 BIG_WRITES, MAX_PAGES, DIRECT_IO = 1 << 5, 1 << 22, 1
 HEAD_BYTES, TRANSFER_BYTES_MAX = 40, 1 << 20
 QUEUE_REQUESTS_MAX = 1000
+SECTOR_BYTES, FIBMAP = 4096, 1
 
 
 class StallingDisk(LoopDisk):
@@ -43,6 +46,17 @@ class StallingDisk(LoopDisk):
         run("fsfreeze", "--freeze", self.mount_point)  # the journal pins the blocks that were changed recently
         run("fsfreeze", "--unfreeze", self.mount_point)
         run("blockdev", "--flushbufs", self.device)
+
+    def lose_sector(self, path, offset):
+        """Reads of that sector of the file fail until it is written. It replaces any earlier one."""
+        os.sync()
+        with open(path, "rb") as file:
+            assert os.fstatvfs(file.fileno()).f_bsize == SECTOR_BYTES
+            (block,) = struct.unpack("i", fcntl.ioctl(file, FIBMAP, struct.pack("i", offset // SECTOR_BYTES)))
+        assert block != 0, "a hole"
+        self.forget_data()
+        with open(f"{self.image}.lost", "w") as note:
+            note.write(str(block * SECTOR_BYTES))
 
     def _fill_queue(self):
         with open(self.device, "rb") as device:
@@ -89,6 +103,19 @@ def reply_to(kind, arguments, contents):
     return b"" if kind in (RELEASE, FSYNC, FLUSH) else None
 
 
+def hits_lost_sector(kind, arguments, path):
+    """A write mends the sector."""
+    if kind not in (READ, WRITE) or not os.path.exists(f"{path}.lost"):
+        return False
+    offset, size = struct.unpack_from("<8xQI", arguments)
+    with open(f"{path}.lost") as note:
+        if not offset - SECTOR_BYTES < int(note.read() or -SECTOR_BYTES) < offset + size:
+            return False
+    if kind == WRITE:
+        os.unlink(f"{path}.lost")
+    return kind == READ
+
+
 def serve(path):
     """Mount the file over itself."""
     contents = os.open(path, os.O_RDWR)
@@ -105,8 +132,11 @@ def serve(path):
             raise
         kind, number = struct.unpack_from("<4xIQ", request)
         if kind not in (FORGET, INTERRUPT, BATCH_FORGET):
-            reply = reply_to(kind, memoryview(request)[HEAD_BYTES:], contents)
+            arguments = memoryview(request)[HEAD_BYTES:]
+            reply = reply_to(kind, arguments, contents)
             status, reply = (-errno.ENOSYS, b"") if reply is None else (0, reply)
+            if hits_lost_sector(kind, arguments, path):
+                status, reply = -errno.EIO, b""
             os.writev(fuse, [struct.pack("<IiQ", 16 + len(reply), status, number), reply])
 
 

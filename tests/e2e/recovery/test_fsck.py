@@ -207,20 +207,31 @@ def log_segments(drive):
     return sorted((drive / "meta/log").iterdir())
 
 
+def check_repairable(drive):
+    status, found, _ = fsck(drive)
+    [damage] = found["damage"]
+    assert (status, damage["file"], damage["sectors"]) == (1, str(drive / "meta"), 1)
+    assert shale_bytes("extract", "-o", "-", drive, "bucket/inline")[:2] == (0, expected()["inline"])
+
+
 def test_damage_of_the_log_is_told_with_its_place(drive):
     """The store has it all, but what the log said after this place is gone."""
     path = log_segments(drive)[0]
-    flip(path, 4096 + 4096 + 100)
+    flip(path, 4096 + 100)
+    check_repairable(drive)
+    flip(path, 4096 + 4096 + 100)  # the parity of that batch
     status, found, _ = fsck(drive)
     assert status == 2
     [damage] = found["damage"]
-    assert (damage["file"], damage["offset"]) == (str(path), 8192)
+    assert (damage["file"], damage["offset"]) == (str(path), 4096)
     assert "damaged" in found["metadata"][0]["what"]
     extract_all([drive], verified=False)
 
 
 def test_a_damaged_identity_leaves_the_records(drive):
     flip(drive / "meta/identity", 20)
+    check_repairable(drive)
+    flip(drive / "meta/identity", 4096 + 20)
     status, found, _ = fsck(drive)
     assert status == 2 and found["damage"][0]["file"] == str(drive / "meta/identity")
     extract_all([drive], but=["empty", "inline", "one block"], verified=False)
@@ -230,7 +241,11 @@ def test_a_damaged_store_is_damage(drive):
     [state] = (drive / "meta/state").iterdir()
     tables = sorted(state.glob("*.sst"))
     assert tables, "a stop flushes the store"
+    flip(tables[-1], 10)
+    check_repairable(drive)
+    flip(tables[-1], 10)
     for table in tables:
+        flip(table.with_suffix(".sst.parity"), 0)
         for offset in range(100, table.stat().st_size - 1000, 2000):
             flip(table, offset)
         flip(table, 10)
@@ -316,6 +331,10 @@ def test_a_row_without_its_record_is_reported(drive):
 def test_a_damaged_index_is_reported_and_a_missing_one_is_not(drive):
     for table in drive.glob("index/*/*.sst"):
         flip(table, 10)
+    status, found, _ = fsck(drive)
+    assert status == 1 and ["nothing is lost" in line["what"] for line in found["index"]] == [True]
+    for parity in drive.glob("index/*/*.parity"):
+        parity.unlink()
     status, found, _ = fsck(drive)
     assert status == 1 and ["cannot be read" in line["what"] for line in found["index"]] == [True]
     extract_all([drive])

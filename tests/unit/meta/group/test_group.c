@@ -1332,20 +1332,26 @@ static void auto_recover_story(struct io *io, struct world *world)
 static void damaged_incarnation_story(struct io *io, struct world *world)
 {
     auto_recover_story(io, world);
-    for (uint32_t damaged = 1; damaged <= 4; damaged += 3) {
-        for (uint32_t i = 0; i < damaged; i++) {
-            AUTO_STRING path = mem_format("%s.incarnation", world->drives[i].meta);
+    static const struct {
+        uint32_t drives, files;
+        enum err expected;
+    } cases[] = {{1, 2, OK}, {4, 1, OK}, {4, 2, ERR_CORRUPT}};
+    for (size_t at = 0; at < sizeof cases / sizeof cases[0]; at++) {
+        for (uint32_t i = 0; i < cases[at].drives * cases[at].files; i++) {
+            AUTO_STRING path =
+                mem_format("%s.incarnation%s", world->drives[i / cases[at].files].meta,
+                           i % cases[at].files == 0 ? "" : "-copy");
             CHECK(sim_flip_bit(world->machine, path, 30 * 8) == OK);
         }
-        CHECK(group_start(io, world) == (damaged < 4 ? OK : ERR_CORRUPT));
-        if (damaged < 4) {
+        CHECK(group_start(io, world) == cases[at].expected);
+        if (cases[at].expected == OK) {
             CHECK(meta_group_incarnation(world->group)->number == 1);
             group_stop(io, world);
         }
     }
 }
 
-/* The first start also repairs the damaged copy, or flipping its bit again would. */
+/* Each start also repairs the damaged copies, or flipping their bits again would. */
 static void a_start_needs_one_intact_copy_of_the_incarnation(void **state)
 {
     (void)state;

@@ -535,13 +535,15 @@ static void records_and_streams_come_back_as_they_were(void **state)
         log_encoder_put(&encoder, slice_first(bytes_slice(&stream), bytes / 3));
         log_encoder_put(&encoder, slice_skip(bytes_slice(&stream), bytes / 3));
         log_encoder_finish(&encoder, &place, 5, 4);
+        struct log_decoder decoder = {.place = place, .stream = &back};
         for (uint32_t i = 0; i < count; i++) {
             struct log_stamp stamp;
             const uint8_t *block = blocks + (size_t)i * LOG_BLOCK_BYTES;
             assert_int_equal(log_block_classify(block, &place, 5, &stamp), LOG_BLOCK_VALID);
             assert_int_equal(stamp.block, i);
             assert_int_equal(stamp.block_count, count);
-            log_block_payload(block, &stamp, &back);
+            assert_int_equal(log_decoder_put(&decoder, block),
+                             i + 1 < count ? LOG_BATCH_OPEN : LOG_BATCH_WHOLE);
             place.offset += LOG_BLOCK_BYTES;
         }
         assert_true(slice_equal(bytes_slice(&stream), bytes_slice(&back)));

@@ -55,6 +55,7 @@ struct model {
     uint64_t term;
     uint64_t random;
     unsigned appends; /* to make in a life */
+    bool has_parity;  /* in most batches */
     enum err opened;
     bool ended;
 };
@@ -179,6 +180,8 @@ static enum err live(struct io *io, struct model *model)
     TRY(check_contents(io, model));
     TRY(ensure_group(io, model));
     for (unsigned i = 0; i < model->appends; i++) {
+        if (model->has_parity)
+            meta_log_set_parity(model->log, draw(model, 4) > 0);
         uint64_t ticket = 0;
         uint64_t last = 0;
         for (uint64_t burst = 1 + draw(model, 5); burst > 0; burst--) {
@@ -235,9 +238,10 @@ static struct model model_new(uint64_t seed)
                           .appends = 60};
 }
 
-static void one_seed(uint64_t seed)
+static void one_seed(uint64_t seed, bool has_parity)
 {
     struct model model = model_new(seed);
+    model.has_parity = has_parity;
     AUTO(sim) sim = sim_new(&(struct sim_options){.seed = seed});
     model.sim = sim;
     struct sim_machine *machine = sim_machine_new(sim, 1);
@@ -260,8 +264,10 @@ static void one_seed(uint64_t seed)
 static void power_cuts_never_lose_what_was_acknowledged(void **state)
 {
     (void)state;
-    SEEDS_EACH (seed, 200)
-        one_seed(seed);
+    SEEDS_EACH (seed, 200) {
+        one_seed(seed, false);
+        one_seed(seed, true);
+    }
 }
 
 /* --- a process killed while it makes its first segments --- */
@@ -740,6 +746,98 @@ static void damage_refuses_to_start(void **state)
     assert_int_equal(directed.after, ERR_CORRUPT);
 }
 
+/* --- bad sectors (I730) --- */
+
+enum sector_fault { SECTOR_FLIPPED, SECTOR_ZEROED, SECTOR_UNREADABLE, SECTOR_FAULTS };
+
+/* Segments 1 and 2 have batches, and 3 and 4 are spares. */
+static void write_with_parity(struct io *io, struct model *model)
+{
+    uint64_t ticket = 0;
+    CHECK(open_log(io, model) == OK);
+    meta_log_set_parity(model->log, true);
+    CHECK(ensure_group(io, model) == OK);
+    while (meta_log_segment_count(model->log) < 2 || meta_log_bytes(model->log) < SEGMENT_BYTES) {
+        CHECK(append_some(model, &ticket) == OK);
+        CHECK(meta_log_wait(io, model->log, ticket) == OK);
+        model->acknowledged = model->last;
+    }
+    CHECK(!meta_log_is_exposed(model->log, true) && !meta_log_is_exposed(model->log, false));
+    CHECK(io_sleep_ms(io, 5000) == OK);
+    meta_log_close(io, TAKE(model->log));
+}
+
+static void zero_blocks(struct io *io, const char *path, uint64_t offset, uint64_t end)
+{
+    AUTO(file) file = NULL;
+    CHECK(io_open(io, path, FILE_WRITE, &file) == OK);
+    CHECK(io_write_zeros(io, file, offset, end) == OK);
+}
+
+/* On a fresh copy of the log. */
+static enum err open_damaged(struct io *io, struct directed *directed, uint64_t segment,
+                             uint64_t offset, uint64_t end, enum sector_fault fault)
+{
+    struct sim_machine *machine = directed->machine;
+    AUTO_STRING path = mem_format("/copy/segment-%016lx", segment);
+    sim_clear_faults(machine);
+    CHECK(io_remove_tree(io, "/copy") == OK);
+    CHECK(sim_copy_directory(machine, "/log", machine, "/copy") == OK);
+    if (fault == SECTOR_ZEROED)
+        zero_blocks(io, path, offset, end);
+    if (fault == SECTOR_UNREADABLE)
+        sim_set_fault(machine,
+                      &(struct sim_fault){.prefix = path, .bad_from = offset, .bad_to = end});
+    for (; fault == SECTOR_FLIPPED && offset < end; offset += LOG_BLOCK_BYTES)
+        CHECK(sim_flip_bit(machine, path, 8 * offset + draw(&directed->model, 8 * 44)) == OK);
+    struct model *model = &directed->model;
+    model->directory = "/copy";
+    enum err err = open_log(io, model);
+    if (err == OK)
+        err = check_contents(io, model);
+    meta_log_close(io, TAKE(model->log));
+    return err;
+}
+
+static void each_sector_fiber(struct io *io, void *argument)
+{
+    struct directed *directed = argument;
+    write_with_parity(io, &directed->model);
+    for (uint64_t segment = 1; segment <= 2 + META_LOG_SPARES; segment++) {
+        for (uint64_t at = 0; at < SEGMENT_BYTES; at += LOG_BLOCK_BYTES) {
+            for (enum sector_fault fault = 0; fault < SECTOR_FAULTS; fault++)
+                CHECK(open_damaged(io, directed, segment, at, at + LOG_BLOCK_BYTES, fault) == OK);
+        }
+    }
+    directed->model.ended = true;
+}
+
+static void with_parity_no_single_sector_costs_an_entry(void **state)
+{
+    (void)state;
+    run_directed(&(struct directed){0}, &(struct sim_options){.seed = 4}, each_sector_fiber);
+}
+
+static void more_sectors_fiber(struct io *io, void *argument)
+{
+    enum { FIRST = LOG_HEADER_BYTES, END = FIRST + 2 * LOG_BLOCK_BYTES };
+    struct directed *directed = argument;
+    write_with_parity(io, &directed->model);
+    for (uint64_t segment = 1; segment <= 2; segment++) {
+        CHECK(open_damaged(io, directed, segment, FIRST, END, SECTOR_FLIPPED) == ERR_CORRUPT);
+        CHECK(open_damaged(io, directed, segment, FIRST, END, SECTOR_UNREADABLE) == ERR_IO);
+        /* The last segment then looks like a spare, except for the copy of its header. */
+        CHECK(open_damaged(io, directed, segment, 0, SEGMENT_BYTES, SECTOR_ZEROED) == ERR_CORRUPT);
+    }
+    directed->model.ended = true;
+}
+
+static void damage_beyond_the_parity_refuses_to_start(void **state)
+{
+    (void)state;
+    run_directed(&(struct directed){0}, &(struct sim_options){.seed = 4}, more_sectors_fiber);
+}
+
 /* --- a real disk --- */
 
 static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk)
@@ -783,6 +881,8 @@ int main(void)
         cmocka_unit_test(a_power_cut_at_any_event_of_such_a_start_loses_nothing),
         cmocka_unit_test(a_cut_deletes_whole_segments_and_keeps_the_rest_readable),
         cmocka_unit_test(damage_refuses_to_start),
+        cmocka_unit_test(with_parity_no_single_sector_costs_an_entry),
+        cmocka_unit_test(damage_beyond_the_parity_refuses_to_start),
         cmocka_unit_test(the_log_works_on_a_real_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -113,21 +113,21 @@ void group_send_answers(struct meta_group *group)
     }
 }
 
-static void answer_all(struct meta_group *group, struct list *calls, enum err err)
+void group_answer_all(struct meta_group *group, struct list *calls, enum err err)
 {
     struct call *call = NULL;
     while ((call = pop_call(calls)) != NULL)
         group_answer(group, call, err);
 }
 
-void group_give_up(struct meta_group *group, enum err err)
+static void give_up(struct meta_group *group, enum err err)
 {
-    answer_all(group, &group->inbox, err);
-    answer_all(group, &group->waiting, err);
-    answer_all(group, &group->forward.asking, err);
+    group_answer_all(group, &group->inbox, err);
+    group_answer_all(group, &group->waiting, err);
+    group_answer_all(group, &group->forward.asking, err);
     for (uint32_t i = 0; i < group->replica_count; i++)
-        answer_all(group, &group->replicas[i]->reads, err);
-    answer_all(group, &group->outstanding, ERR_OUTCOME_UNKNOWN);
+        group_answer_all(group, &group->replicas[i]->reads, err);
+    group_answer_all(group, &group->outstanding, ERR_OUTCOME_UNKNOWN);
     group->outstanding_bytes = 0;
     group_send_answers(group);
 }
@@ -342,8 +342,6 @@ static enum err query_replica(struct io *io, struct meta_group *group, struct me
                               struct remote_query *remote)
 {
     const struct query_type *type = remote->type;
-    if (group->confirm != NULL && group->confirm(io, group->context) != OK)
-        return FAIL(ERR_FENCED, "incarnation is not confirmed");
     if (group->peers.call != NULL) /* the reads of a single host use all reactors without a split */
         load_meter_note_query(io, group->load, type, remote->query);
     if (atomic_load_explicit(&group->encodes_queries, memory_order_relaxed))
@@ -528,7 +526,7 @@ static void drain_fiber(struct io *io, void *argument)
     while (group->draining && signal_wait(io, &group->changed, until_ns) == OK)
         ;
     if (group->draining)
-        group_give_up(group, ERR_TIMEOUT);
+        give_up(group, ERR_TIMEOUT);
 }
 
 void group_end_calls(struct io *io, struct meta_group *group)
@@ -537,7 +535,7 @@ void group_end_calls(struct io *io, struct meta_group *group)
         io_call(io, group->ports[i].io, close_port, &group->ports[i]);
     group->draining = true;
     if (fiber_group_spawn(io, &group->fibers, drain_fiber, group) != OK)
-        group_give_up(group, ERR_TIMEOUT); /* no fiber to wait with */
+        give_up(group, ERR_TIMEOUT); /* no fiber to wait with */
     for (unsigned i = 0; i < group->port_count; i++)
         io_call(io, group->ports[i].io, wait_port, &group->ports[i]);
     group->draining = false;

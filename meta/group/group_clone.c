@@ -3,7 +3,6 @@
 
 #include "backup_rows.h"
 #include "base/mem.h"
-#include "group_core.h"
 #include "group_survey.h"
 #include "install_rows.h"
 #include "read.h"
@@ -136,19 +135,7 @@ static enum err create_replica(struct io *io, struct group_clone *clone,
                              .state_hash = clone->state_hash,
                              .membership = group_recovery_membership(with.replica_id, clone->tail),
                              .fill = fill};
-    struct server_seams seams = {.seed = &clone->seed};
-    struct meta_server *server = NULL;
-    struct meta_group *group = mem_new(struct meta_group);
-    group_init(io, group, metrics);
-    enum err err = server_start_in(io, &with, &seams, group, &server);
-    if (err == OK) {
-        group_end_calls(io, group);
-        group_detach(group, server);
-        server_stop_replica(io, server);
-    }
-    group_deinit(group);
-    mem_free(group);
-    return err;
+    return server_build_replica(io, &with, &(struct server_seams){.seed = &clone->seed});
 }
 
 enum err group_clone_create(struct io *io, struct group_clone *clone,

@@ -148,8 +148,6 @@ struct meta_group {
     struct io *home;
     struct meta_peers peers;   /* `call` NULL: there are no other hosts */
     struct group_hosts *hosts; /* those; NULL: none */
-    enum err (*confirm)(struct io *io, void *context);
-    void *context;
     struct meta_lease_hook lease;
     struct group_port *ports;
     unsigned port_count;
@@ -279,8 +277,8 @@ enum err group_call_at_home(struct io *io, struct meta_group *group, fiber_fn *f
 /* Answer a call that is in no list any more. Sent by group_send_answers. */
 void group_answer(struct meta_group *group, struct call *call, enum err err);
 void group_send_answers(struct meta_group *group);
-/* Answer everything that waits. */
-void group_give_up(struct meta_group *group, enum err err);
+/* Likewise for each call of a list. */
+void group_answer_all(struct meta_group *group, struct list *calls, enum err err);
 /* Wait until no fiber of any reactor uses the replica, which serves no more. */
 void group_wait_readers(struct io *io, struct meta_group *group, struct meta_server *server);
 /* Wait until a replica of this host is at a linearizable point. It can be read until
@@ -300,10 +298,15 @@ static inline struct read_call *read_of(struct call *call)
 {
     return CONTAINER_OF(call, struct read_call, call);
 }
+static inline void call_move(struct call *call, struct list *from, struct list *to)
+{
+    list_remove(from, &call->node);
+    list_push_back(to, &call->node);
+}
 
 /* --- group_lead.c --- */
-void group_attach(struct meta_group *group, struct meta_server *server);
-void group_detach(struct meta_group *group, struct meta_server *server);
+void group_attach(struct meta_server *server);
+void group_detach(struct meta_server *server);
 /* Recompute who serves, what other reactors may rely on, and the fate of calls nobody can take. */
 void group_update(struct meta_group *group);
 /* All voters are here and nobody leads: elect somebody now. */
@@ -313,9 +316,9 @@ void group_wake(struct meta_group *group);
 /* Answer calls whose deadline has passed, and reads that wait for a leader that is long gone. */
 void group_expire(struct meta_group *group, uint64_t now_ns);
 /* A step of the leader's driver: reads to raft, proposals to `waiting`. */
-void group_take_calls(struct meta_group *group, struct meta_server *server);
+void group_take_calls(struct meta_server *server);
 /* Hand waiting proposals to raft. */
-void group_propose_waiting(struct meta_group *group, struct meta_server *server);
+void group_propose_waiting(struct meta_server *server);
 /* Give a proposal its place in the session, and the header of its entry. */
 struct entry_header group_number(struct meta_group *group, struct proposal *proposal);
 /* Hand an admitted command of this or another host to raft. */
@@ -326,24 +329,22 @@ bool group_may_propose(const struct meta_group *group, const struct proposal *pr
 /* It has left `waiting`. */
 void group_note_outstanding(struct meta_group *group, struct proposal *proposal);
 void group_take_out(struct meta_group *group, struct proposal *proposal);
-/* The entry of a proposal was applied by the leader with `result`; answered ones go to `done`. */
-void group_settle(struct meta_group *group, struct proposal *proposal, struct slice result,
-                  struct list *done);
+/* The entry of a proposal was applied by the leader with `result`. */
+void group_settle(struct meta_group *group, struct proposal *proposal, struct slice result);
 /* The entry of a proposal is not in the log, and will not be. */
 void group_repeat(struct meta_group *group, struct proposal *proposal);
 /* Of the proposals that a replica here has logged, when none will apply them soon. */
 void group_repeat_own_proposals(struct meta_group *group);
 /* The result of the OpenSession entry; empty: it did not come to be. */
 void group_session_opened(struct meta_group *group, struct slice result);
-/* Keep entries above this index for a new replica. */
-void group_retain(struct meta_group *group, uint64_t index);
+/* Keep the entries that follow a copy of this replica. */
+void group_retain(const struct meta_server *source);
 /* Entries above this index are kept for a new replica. */
-uint64_t group_retained(const struct meta_group *group);
+uint64_t group_retained(const struct meta_server *server);
 /* What every member has, also those that are away; UINT64_MAX: there are no others. */
-uint64_t group_slowest(const struct meta_group *group);
+uint64_t group_slowest(const struct meta_server *server);
 /* The replica's state at an index that all replicas compare (I10). */
-void group_note_hash(struct meta_group *group, struct meta_server *server, uint64_t index,
-                     uint64_t hash);
+void group_note_hash(struct meta_server *server, uint64_t index, uint64_t hash);
 /* Stop a replica whose state is wrong; closing it sets it aside. */
 void group_replica_diverged(struct meta_group *group, struct meta_server *server, uint64_t index);
 
@@ -377,4 +378,4 @@ enum err server_start_in(struct io *io, const struct meta_server_options *option
 
 /* --- group_settle.c --- */
 /* The leader has applied `batch`: answer the proposals in it, and repeat displaced ones. */
-void group_settle_batch(struct io *io, struct meta_group *group, const struct applied_batch *batch);
+void group_settle_batch(struct meta_group *group, const struct applied_batch *batch);

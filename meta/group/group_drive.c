@@ -138,7 +138,7 @@ void group_close_replica(struct io *io, struct reconciler *r, struct group_drive
         return;
     drive->closed_bytes = 0;
     group_lend_end(r->group, server);
-    group_detach(r->group, server);
+    group_detach(server);
     group_wait_readers(io, r->group, server);
     group_lend_expire(io, r->group);
     uint64_t diverged_id = server->diverged ? server->options.replica_id : 0;

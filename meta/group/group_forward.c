@@ -110,10 +110,9 @@ static uint64_t begin_round(struct meta_group *group)
     {
         if (!needs_index(group, call))
             continue;
-        list_remove(&group->inbox, &call->node);
         read_of(call)->ticket = round;
         read_of(call)->index = 0;
-        list_push_back(&group->forward.asking, &call->node);
+        call_move(call, &group->inbox, &group->forward.asking);
     }
     return round;
 }
@@ -290,19 +289,15 @@ static bool passes(enum err err)
 static void settle_one(struct meta_group *group, struct proposal *proposal, enum err err,
                        struct slice result)
 {
-    struct list done;
-    list_init(&done);
     group_take_out(group, proposal);
     proposal->forwarded = false;
     proposal->uncertain |= err == ERR_OUTCOME_UNKNOWN;
     if (err == OK)
-        group_settle(group, proposal, result, &done);
+        group_settle(group, proposal, result);
     else if (err == ERR_OUTCOME_UNKNOWN || passes(err))
         group_repeat(group, proposal);
     else
         group_answer(group, &proposal->call, err);
-    if (list_pop_front(&done) != NULL)
-        group_answer(group, &proposal->call, OK);
 }
 
 /* `err`: of the whole batch. True: the leader asked for some of it to be sent again. */
@@ -415,10 +410,8 @@ static void sort_inbox(struct meta_group *group)
 {
     LIST_EACH(struct call, call, &group->inbox, node)
     {
-        if (call->kind != CALL_PROPOSAL)
-            continue;
-        list_remove(&group->inbox, &call->node);
-        list_push_back(&group->waiting, &call->node);
+        if (call->kind == CALL_PROPOSAL)
+            call_move(call, &group->inbox, &group->waiting);
     }
 }
 

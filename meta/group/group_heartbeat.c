@@ -151,7 +151,7 @@ static void encode(const struct meta_group *group, struct group_host *receiver, 
         heartbeat.word.leads = true;
         heartbeat.word.term = group->leader->term;
         heartbeat.word.settled = group->reconciler->settled;
-        heartbeat.word.slowest = group_slowest(group);
+        heartbeat.word.slowest = group_slowest(group->leader);
         heartbeat.flags |= group->reconciler->complete ? HEARTBEAT_COMPLETE : 0;
         if (receiver != NULL)
             add_orders(group, receiver, &heartbeat);

@@ -15,9 +15,11 @@
  * Nor has anybody shown what L has not applied: a leader tells of a commit only after its own apply
  * (raft/replicate.c). So a replica that follows, or led when a read began, is never ahead of what
  * a later read sees. On a single host, group_survivor.c may put another replica in L's place. */
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "bucket_lease.h"
+#include "group_compare.h"
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_load.h"
@@ -125,13 +127,6 @@ static void choose_leader(struct meta_group *group)
 
 /* --- calls that nobody here can take --- */
 
-static void refuse(struct meta_group *group, struct list *calls, enum err err)
-{
-    struct list_node *node = NULL;
-    while ((node = list_pop_front(calls)) != NULL)
-        group_answer(group, CONTAINER_OF(node, struct call, node), err);
-}
-
 /* ERR_FENCED: no replica goes on. ERR_NOT_LEADER: one in another process leads. OK: one of them
  * will lead, or the caller's deadline passes first. */
 static enum err outlook(const struct meta_group *group)
@@ -163,11 +158,11 @@ static void refuse_calls(struct meta_group *group)
     enum err err = outlook(group);
     if (err == OK)
         return;
-    refuse(group, &group->inbox, err);
-    refuse(group, &group->waiting, err);
+    group_answer_all(group, &group->inbox, err);
+    group_answer_all(group, &group->waiting, err);
     if (err == ERR_FENCED) {
-        refuse(group, &group->forward.asking, err);
-        refuse(group, &group->outstanding, ERR_OUTCOME_UNKNOWN);
+        group_answer_all(group, &group->forward.asking, err);
+        group_answer_all(group, &group->outstanding, ERR_OUTCOME_UNKNOWN);
         group->outstanding_bytes = 0;
     }
     group_send_answers(group);
@@ -183,10 +178,8 @@ static void take_back_reads(struct meta_group *group)
             continue;
         LIST_EACH(struct call, call, &server->reads, node)
         {
-            if (group_replica_runs(server) && read_of(call)->index != 0)
-                continue;
-            list_remove(&server->reads, &call->node);
-            list_push_back(&group->inbox, &call->node);
+            if (!group_replica_runs(server) || read_of(call)->index == 0)
+                call_move(call, &server->reads, &group->inbox);
         }
     }
 }
@@ -252,8 +245,9 @@ void group_wake(struct meta_group *group)
     group_forward(group);
 }
 
-void group_attach(struct meta_group *group, struct meta_server *server)
+void group_attach(struct meta_server *server)
 {
+    struct meta_group *group = server->group;
     assert(group->replica_count < GROUP_REPLICAS_MAX);
     group->replicas[group->replica_count++] = server;
     group->command_bytes_max = meta_log_entry_bytes_max(server->log);
@@ -269,8 +263,9 @@ static void forget_hashes(struct meta_group *group, const struct meta_server *se
     }
 }
 
-void group_detach(struct meta_group *group, struct meta_server *server)
+void group_detach(struct meta_server *server)
 {
+    struct meta_group *group = server->group;
     uint32_t at = 0;
     while (at < group->replica_count && group->replicas[at] != server)
         at++;
@@ -499,8 +494,9 @@ void group_take_out(struct meta_group *group, struct proposal *proposal)
     group->outstanding_bytes -= proposal->command.bytes;
 }
 
-void group_propose_waiting(struct meta_group *group, struct meta_server *server)
+void group_propose_waiting(struct meta_server *server)
 {
+    struct meta_group *group = server->group;
     if (server != group->leader || !group_replica_leads(server) ||
         raft_is_transferring(server->raft))
         return; /* they wait for the leader, or the next one */
@@ -528,8 +524,7 @@ void group_propose_waiting(struct meta_group *group, struct meta_server *server)
     }
 }
 
-void group_settle(struct meta_group *group, struct proposal *proposal, struct slice result,
-                  struct list *done)
+void group_settle(struct meta_group *group, struct proposal *proposal, struct slice result)
 {
     struct result decoded;
     if (result_decode(result, &decoded) != OK) {
@@ -540,7 +535,7 @@ void group_settle(struct meta_group *group, struct proposal *proposal, struct sl
         group_repeat(group, proposal);
     } else {
         bytes_append(proposal->result, result);
-        list_push_back(done, &proposal->call.node);
+        group_answer(group, &proposal->call, OK);
     }
 }
 
@@ -564,8 +559,9 @@ static void take_read(struct meta_group *group, struct meta_server *server, stru
         list_push_back(&server->reads, &call->node);
 }
 
-void group_take_calls(struct meta_group *group, struct meta_server *server)
+void group_take_calls(struct meta_server *server)
 {
+    struct meta_group *group = server->group;
     if (server != group->leader || !group_replica_leads(server))
         return;
     for (uint32_t left = group->inbox.count; left > 0; left--) {
@@ -579,21 +575,24 @@ void group_take_calls(struct meta_group *group, struct meta_server *server)
 
 /* --- what is kept and compared --- */
 
-void group_retain(struct meta_group *group, uint64_t index)
+void group_retain(const struct meta_server *source)
 {
-    group->retain_from = group_retained(group) < index ? group->retain_from : index;
+    struct meta_group *group = source->group;
+    group->retain_from = MIN(group_retained(source), source->applied);
     group->retain_until_ns = io_now_ns(group->home) + RETAIN_NS;
 }
 
-uint64_t group_retained(const struct meta_group *group)
+uint64_t group_retained(const struct meta_server *server)
 {
+    const struct meta_group *group = server->group;
     if (group->retain_from != UINT64_MAX && io_now_ns(group->home) < group->retain_until_ns)
         return group->retain_from;
     return UINT64_MAX;
 }
 
-uint64_t group_slowest(const struct meta_group *group)
+uint64_t group_slowest(const struct meta_server *server)
 {
+    const struct meta_group *group = server->group;
     const struct meta_server *leader = group->leader;
     if (!group_replica_leads(leader)) {
         const struct group_host *host = group_leading_host(group);
@@ -631,32 +630,6 @@ static struct group_hash *hash_slot(struct meta_group *group, uint64_t index)
     return slot;
 }
 
-static uint32_t count_hash(const struct group_hash *slot, uint64_t hash)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < slot->count; i++)
-        count += slot->servers[i] != NULL && slot->hashes[i] == hash;
-    return count;
-}
-
-static bool leader_has(const struct meta_group *group, const struct group_hash *slot, uint64_t hash)
-{
-    for (uint32_t i = 0; i < slot->count; i++)
-        if (slot->servers[i] == group->leader && slot->hashes[i] == hash)
-            return true;
-    return false;
-}
-
-/* Most replicas that have been there are right; of as many on both sides, those with the leader. */
-static bool is_right(const struct meta_group *group, const struct group_hash *slot, uint64_t hash)
-{
-    uint32_t known = 0;
-    for (uint32_t i = 0; i < slot->count; i++)
-        known += slot->servers[i] != NULL;
-    uint32_t same = count_hash(slot, hash);
-    return 2 * same > known || (2 * same == known && leader_has(group, slot, hash));
-}
-
 void group_replica_diverged(struct meta_group *group, struct meta_server *server, uint64_t index)
 {
     log_error("meta: a replica has diverged from the others; it will be stopped, set aside and "
@@ -668,25 +641,27 @@ void group_replica_diverged(struct meta_group *group, struct meta_server *server
     server_fail(server, ERR_CORRUPT, "state comparison");
 }
 
+/* All replicas are here, so in a tie each of them yields to the leader, as a learner does. */
 static void compare_hashes(struct meta_group *group, struct group_hash *slot)
 {
-    bool right[GROUP_REPLICAS_MAX] = {false};
-    bool any = false;
+    struct hash_vote votes[GROUP_REPLICAS_MAX];
+    uint32_t count = 0;
     for (uint32_t i = 0; i < slot->count; i++) {
-        right[i] = slot->servers[i] != NULL && is_right(group, slot, slot->hashes[i]);
-        any |= right[i];
+        if (slot->servers[i] != NULL)
+            votes[count++] = (struct hash_vote){.hash = slot->hashes[i],
+                                                .leads = slot->servers[i] == group->leader};
     }
-    for (uint32_t i = 0; any && i < slot->count; i++) {
+    for (uint32_t i = 0, at = 0; i < slot->count; i++) {
         struct meta_server *server = slot->servers[i];
-        if (right[i] || server == NULL || server->failed)
-            continue;
-        group_replica_diverged(group, server, slot->index);
+        if (server != NULL && hash_judge(votes, count, &votes[at++], true) == HASH_OUTVOTED &&
+            !server->failed)
+            group_replica_diverged(group, server, slot->index);
     }
 }
 
-void group_note_hash(struct meta_group *group, struct meta_server *server, uint64_t index,
-                     uint64_t hash)
+void group_note_hash(struct meta_server *server, uint64_t index, uint64_t hash)
 {
+    struct meta_group *group = server->group;
     struct group_hash *slot = hash_slot(group, index);
     if (slot == NULL || slot->count == GROUP_REPLICAS_MAX)
         return;

@@ -119,7 +119,7 @@ enum err group_serve_lend(struct io *io, struct meta_group *group, struct slice 
     io_random(io, &lent->id, sizeof lent->id);
     lent->server = source;
     list_push_back(&group->lent, &lent->node);
-    group_retain(group, source->applied);
+    group_retain(source);
     use_begin(io, lent);
     enum err err = group_copy_begin_from(io, &lent->copy, source);
     if (err == OK)

@@ -177,7 +177,7 @@ enum err group_use_copy(struct io *io, struct reconciler *r, struct group_drive 
     struct group_copy copy = {.stopping = &r->stopping};
     log_begin(drive, source);
     if (source != NULL)
-        group_retain(r->group, source->applied);
+        group_retain(source);
     r->copying = true;
     group_hosts_tell(r->group);
     enum err err = source == NULL ? group_copy_begin_remote(io, &copy, r->group)

@@ -11,16 +11,6 @@
 
 /* --- state --- */
 
-static void on_opened(struct meta_server *server)
-{
-    group_attach(server->group, server);
-}
-
-static void on_abandoned(struct meta_server *server)
-{
-    group_detach(server->group, server);
-}
-
 static void on_changed(struct meta_server *server)
 {
     group_update(server->group);
@@ -65,7 +55,7 @@ static void compare_at_rest(struct meta_server *leader)
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
         if (group_replica_runs(server))
-            group_note_hash(group, server, index, server->position.hash);
+            group_note_hash(server, index, server->position.hash);
     }
 }
 
@@ -80,44 +70,11 @@ static void on_leader_ticked(struct meta_server *server)
         compare_at_rest(server);
 }
 
-static void on_take_calls(struct meta_server *server)
-{
-    group_take_calls(server->group, server);
-}
-
-static void on_propose(struct meta_server *server)
-{
-    group_propose_waiting(server->group, server);
-}
-
 static void on_step_ended(struct meta_server *server)
 {
     group_survivor_note_step(server);
     group_send_answers(server->group);
 }
-
-static void on_reads_decided(struct meta_server *server, const struct raft_output *output)
-{
-    struct meta_group *group = server->group;
-    LIST_EACH(struct call, call, &server->reads, node)
-    {
-        struct read_call *read = read_of(call);
-        if (read->index == 0 && read->ticket <= output->grant.ticket_last)
-            read->index = output->grant.index;
-        bool lost = read->index == 0 && read->ticket <= output->reads_failed_last;
-        bool due = read->index != 0 && read->index <= server->applied;
-        if (!lost && !due)
-            continue;
-        list_remove(&server->reads, &call->node);
-        if (due)
-            group_answer(group, call, OK);
-        else
-            list_push_back(&group->inbox, &call->node);
-    }
-    group_wake(group);
-}
-
-/* --- apply --- */
 
 static void answer_reads(struct meta_server *server)
 {
@@ -130,24 +87,36 @@ static void answer_reads(struct meta_server *server)
     }
 }
 
+static void on_reads_decided(struct meta_server *server, const struct raft_output *output)
+{
+    LIST_EACH(struct call, call, &server->reads, node)
+    {
+        struct read_call *read = read_of(call);
+        if (read->index == 0 && read->ticket <= output->grant.ticket_last)
+            read->index = output->grant.index;
+        if (read->index == 0 && read->ticket <= output->reads_failed_last)
+            call_move(call, &server->reads, &server->group->inbox);
+    }
+    answer_reads(server);
+    group_wake(server->group);
+}
+
+/* --- apply --- */
+
 static void on_applied(struct io *io, struct meta_server *server, const struct applied_batch *batch)
 {
     struct meta_group *group = server->group;
+    (void)io; /* nothing waits */
     /* Published before anything is acknowledged: a read that begins later sees it. Only the replica
      * that reads go to answers proposals. */
     group_update(group);
     if (group->leader == server) {
         gauge_set(server->applied_index, (int64_t)server->applied);
         gauge_set(server->log_bytes, (int64_t)meta_log_bytes(server->log));
-        group_settle_batch(io, group, batch);
+        group_settle_batch(group, batch);
     }
     answer_reads(server);
     group_send_answers(group);
-}
-
-static void on_hashed(struct meta_server *server, uint64_t index, uint64_t hash)
-{
-    group_note_hash(server->group, server, index, hash);
 }
 
 /* --- other replicas --- */
@@ -170,34 +139,24 @@ static void on_send(struct meta_server *server, uint64_t to, struct bytes *messa
         group->peers.send(group->home, group->peers.context, host->id, bytes_slice(message));
 }
 
-static uint64_t retained_index(const struct meta_server *server)
-{
-    return group_retained(server->group);
-}
-
-static uint64_t slowest_index(const struct meta_server *server)
-{
-    return group_slowest(server->group);
-}
-
 static const struct server_owner OWNER = {
-    .opened = on_opened,
-    .abandoned = on_abandoned,
+    .opened = group_attach,
+    .abandoned = group_detach,
     .changed = on_changed,
     .failed = on_failed,
     .expire = on_expire,
     .leader_ticked = on_leader_ticked,
-    .take_calls = on_take_calls,
-    .propose = on_propose,
+    .take_calls = group_take_calls,
+    .propose = group_propose_waiting,
     .step_ended = on_step_ended,
     .reads_decided = on_reads_decided,
     .applied = on_applied,
-    .hashed = on_hashed,
+    .hashed = group_note_hash,
     .follower_lags = on_follower_lags,
     .adopt_child = group_split_adopt,
     .send = on_send,
-    .retained = retained_index,
-    .slowest = slowest_index,
+    .retained = group_retained,
+    .slowest = group_slowest,
 };
 
 enum err server_start_in(struct io *io, const struct meta_server_options *options,

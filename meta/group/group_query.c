@@ -88,10 +88,8 @@ void group_query_watch_replica(struct meta_server *server, uint64_t now_ns)
     forward->stalled_index = forward->awaited_index;
     LIST_EACH(struct call, call, &server->reads, node)
     {
-        if (!may_bypass(group, call))
-            continue;
-        list_remove(&server->reads, &call->node);
-        list_push_back(&group->inbox, &call->node);
+        if (may_bypass(group, call))
+            call_move(call, &server->reads, &group->inbox);
     }
     group_wake(group);
 }

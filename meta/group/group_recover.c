@@ -212,7 +212,6 @@ static enum err make_from_store(struct io *io, const struct recovery *recovery,
                                 const char *directory, uint64_t id)
 {
     AUTO(metrics) metrics = metrics_new();
-    struct meta_group *group = mem_new(struct meta_group);
     struct group_copy copy = {
         .seed = {.membership = group_recovery_membership(id, recovery->survey.tail)}};
     struct meta_server_options options = {.directory = directory,
@@ -222,20 +221,10 @@ static enum err make_from_store(struct io *io, const struct recovery *recovery,
                                           .kv = recovery->options->kv,
                                           .metrics = metrics};
     memcpy(options.cluster_id, replica->log.found.cluster_id, sizeof options.cluster_id);
-    struct server_seams seams = {.seed = &copy.seed};
-    struct meta_server *server = NULL;
-    group_init(io, group, metrics);
     enum err err = group_copy_begin(io, &copy, store->lane, store->state, store->read_lane);
     if (err == OK)
-        err = server_start_in(io, &options, &seams, group, &server);
+        err = server_build_replica(io, &options, &(struct server_seams){.seed = &copy.seed});
     group_copy_end(io, &copy);
-    if (err == OK) {
-        group_end_calls(io, group);
-        group_detach(group, server);
-        server_stop_replica(io, server);
-    }
-    group_deinit(group);
-    mem_free(group);
     return err;
 }
 

@@ -1196,7 +1196,7 @@ static void different_state_story(struct io *io, struct world *world)
     struct meta_server *odd = group->replicas[0];
     uint64_t id = odd->options.replica_id;
     for (uint32_t i = 0; i < 3; i++)
-        group_note_hash(group, group->replicas[i], SERVER_HASH_EVERY, i == 0 ? 7 : 8);
+        group_note_hash(group->replicas[i], SERVER_HASH_EVERY, i == 0 ? 7 : 8);
     CHECK(odd->failed);
     CHECK(!group->replicas[1]->failed && !group->replicas[2]->failed);
     CHECK(counter_value(group->hash_mismatches_total) == 1);

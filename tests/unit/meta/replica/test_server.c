@@ -60,7 +60,7 @@ static void meta_server_stop(struct io *io, struct meta_server *server)
 {
     struct meta_group *group = server->group;
     group_end_calls(io, group);
-    group_detach(group, server);
+    group_detach(server);
     server_stop_replica(io, server);
     free_own_group(group);
 }
@@ -85,8 +85,7 @@ static enum err meta_server_start_group(struct io *io, const struct meta_server_
 {
     struct meta_group *group = mem_new(struct meta_group);
     group_init(io, group, options->metrics);
-    group->confirm = seams->confirm;
-    group->context = seams->context;
+    group->lease = (struct meta_lease_hook){.await = seams->confirm, .context = seams->context};
     struct meta_server *server = NULL;
     enum err err = server_start_in(io, options, seams, group, &server);
     if (err != OK) {
@@ -229,7 +228,7 @@ static enum err confirm(struct io *io, void *context)
     struct world *world = ((struct node *)context)->world;
     if (draw(world, 4) == 0)
         TRY(io_sleep_ms(io, draw(world, 20)));
-    return draw(world, 30) == 0 ? ERR_STALE_EPOCH : OK;
+    return draw(world, 30) == 0 ? ERR_FENCED : OK;
 }
 
 static enum err node_start(struct io *io, struct node *node)
@@ -689,7 +688,7 @@ static enum err confirm_unless_refused(struct io *io, void *context)
 {
     struct single *single = context;
     TRY(io_sleep_ms(io, 1));
-    return single->refuse ? ERR_STALE_EPOCH : OK;
+    return single->refuse ? ERR_FENCED : OK;
 }
 
 static enum err single_start(struct io *io, struct single *single, bool create, char cluster)

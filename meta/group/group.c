@@ -342,8 +342,7 @@ static void doubt_logs(struct io *io, struct meta_group *group)
         struct meta_server *server = group->replicas[i];
         uint32_t random = 0;
         io_random(io, &random, sizeof random);
-        struct raft_status status;
-        raft_status_get(server->raft, &status);
+        struct raft_status status = group_raft_status(server);
         bool has_terms = status.term % RECOVERY_TERMS < RECOVERY_TERMS / 4;
         raft_doubt_log(server->raft, has_terms ? SKIPPED_MIN + random % SKIPPED_SPREAD : 0);
     }
@@ -538,9 +537,8 @@ bool meta_group_may_wait(const struct meta_group *group)
 static void replica_status(const struct raft_membership *membership, struct meta_server *server,
                            struct meta_replica_status *out)
 {
-    struct raft_status status;
     uint64_t id = server->options.replica_id;
-    raft_status_get(server->raft, &status);
+    struct raft_status status = group_raft_status(server);
     out->id = id;
     out->term = status.term;
     out->applied = server->applied;
@@ -555,8 +553,7 @@ static void replica_status(const struct raft_membership *membership, struct meta
 
 static void fill_leader(struct meta_server *leader, struct meta_group_status *out)
 {
-    struct raft_status status;
-    raft_status_get(leader->raft, &status);
+    struct raft_status status = group_raft_status(leader);
     out->leader = leader->options.replica_id;
     out->term = status.term;
     out->commit = status.commit_index;

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "base/text_list.h"
+#include "group_lane.h"
 #include "group_ranges.h"
 #include "group_reactor.h"
 #include "group_reconcile.h"
@@ -11,9 +12,8 @@
 #include "query_split.h"
 #include "replica_path.h"
 #include "runtime/deadline.h"
+#include "server_core.h"
 #include "state_range_recovery.h"
-
-#include <inttypes.h>
 
 #define PROBE_NS (3 * IO_NS_PER_S)
 enum { NAMES_BYTES_MAX = 4 << 20, SWEEP_RETRY_MS = 1000 };
@@ -149,14 +149,13 @@ struct opening {
     struct kv_provider *provider;
     struct state *state;
     uint64_t kept_term;
-    enum err err;
 };
 
-static enum err open_store(struct lane *lane, struct opening *opening)
+static enum err open_store(struct lane *lane, void *argument)
 {
+    struct opening *opening = argument;
     struct aside_replica *replica = opening->replica;
-    AUTO_STRING path =
-        mem_format("%s/state/%016" PRIx64, replica->directory, replica->source.replica_id);
+    AUTO_STRING path = server_store_path(replica->directory, replica->source.replica_id);
     TRY(kv_open(opening->provider, lane, path, &(struct kv_options){0}, &opening->store.kv));
     TRY(state_open(lane, opening->store.kv, &opening->state));
     TRY(state_kept_term(lane, opening->state, &opening->kept_term));
@@ -165,12 +164,6 @@ static enum err open_store(struct lane *lane, struct opening *opening)
     replica->store_bytes = kv_disk_bytes(opening->store.kv);
     replica->source.tick_ms = state_position(opening->state).tick_ms;
     return state_source_range(lane, opening->state, &replica->source.range);
-}
-
-static void open_on_lane(struct lane *lane, void *argument)
-{
-    struct opening *opening = argument;
-    opening->err = open_store(lane, opening);
 }
 
 /* ERR_MISMATCH: a root with entries that a recovery has given up belongs to another history. */
@@ -184,8 +177,8 @@ static enum err open_replica(struct io *io, const struct meta_group *root, struc
         memcmp(log->cluster_id, r->options.cluster_id, sizeof log->cluster_id) != 0)
         return ERR_CORRUPT;
     TRY(lane_new(io, "meta-aside", 1, &opening->store.lane));
-    TRY(lane_run(io, opening->store.lane, open_on_lane, opening));
-    TRY(opening->err == ERR_NOT_FOUND ? ERR_CORRUPT : opening->err);
+    enum err err = lane_try(io, opening->store.lane, open_store, opening);
+    TRY(err == ERR_NOT_FOUND ? ERR_CORRUPT : err);
     struct meta_position last = group_source_reach(log, opening->state);
     struct state_position stored = state_position(opening->state);
     replica->source.last = last;

@@ -73,8 +73,7 @@ static enum err stop_predecessor(struct io *io, const struct successor *successo
         return ERR_STALE;
     if (server->has_pending_child || server->is_handing_over) /* that would go with it */
         return FAIL(ERR_BUSY, "the replica of a child has yet to start");
-    struct raft_status status;
-    raft_status_get(server->raft, &status);
+    struct raft_status status = group_raft_status(server);
     *out_state = (struct raft_hard_state){status.term, status.vote, successor->seed.index};
     drive->unknown = drive->returns = server->group->returning = true; /* calls wait for it */
     server_fail(server, ERR_CANCELED, "catching up");
@@ -176,8 +175,7 @@ void group_catch_up(struct io *io, struct reconciler *r)
 /* The reason for which the voter makes no copy; OK if it does, or if its host does not respond. */
 static enum err notify(struct io *io, struct meta_group *group, uint64_t voter)
 {
-    struct raft_status status;
-    raft_status_get(group->leader->raft, &status);
+    struct raft_status status = group_raft_status(group->leader);
     struct meta_position base = {.index = status.compacted_index};
     enum err err = raft_term_get(group->leader->raft, base.index, &base.term);
     assert(err == OK);

@@ -3,6 +3,7 @@
 
 #include "backup_rows.h"
 #include "base/mem.h"
+#include "group_lane.h"
 #include "group_survey.h"
 #include "install_rows.h"
 #include "read.h"
@@ -19,7 +20,6 @@ struct write_job {
     struct group_clone *clone;
     group_clone_put_fn *put;
     struct slice rows;
-    enum err err;
 };
 
 /* The voters of the last child are not the old ones, so there is nothing to wait for. */
@@ -41,8 +41,9 @@ enum err group_clone_bound_memory(struct lane *lane, const struct group_clone *c
     return kv_unflushed_bytes(clone->kv) >= FLUSH_BYTES ? kv_flush(lane, clone->kv) : OK;
 }
 
-static enum err write_some(struct lane *lane, struct write_job *job)
+static enum err write_some(struct lane *lane, void *argument)
 {
+    struct write_job *job = argument;
     struct kv *kv = job->clone->kv;
     AUTO(kv_batch) batch = kv_batch_new(kv);
     size_t total = job->rows.bytes;
@@ -61,19 +62,26 @@ static enum err write_some(struct lane *lane, struct write_job *job)
     return group_clone_bound_memory(lane, job->clone);
 }
 
-static void write_on_lane(struct lane *lane, void *argument)
-{
-    struct write_job *job = argument;
-    job->err = write_some(lane, job);
-}
-
 enum err group_clone_write(struct io *io, struct group_clone *clone, struct slice rows,
                            group_clone_put_fn *put)
 {
     struct write_job job = {.clone = clone, .put = put, .rows = rows};
-    while (job.rows.bytes > 0) {
-        TRY(lane_run(io, clone->lane, write_on_lane, &job));
-        TRY(job.err);
+    while (job.rows.bytes > 0)
+        TRY(lane_try(io, clone->lane, write_some, &job));
+    return OK;
+}
+
+enum err group_clone_write_section(struct io *io, struct group_clone *clone,
+                                   const struct meta_section *section, group_clone_next_fn *next,
+                                   void *context, group_clone_put_fn *put)
+{
+    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
+    bool ended = false;
+    for (uint64_t i = 0; i < section->batch_count; i++, bytes_clear(&rows)) {
+        if (ended)
+            return FAIL(ERR_CORRUPT, "the backup is shorter than when it was verified");
+        TRY(next(io, context, &rows, &ended));
+        TRY(group_clone_write(io, clone, bytes_slice(&rows), put));
     }
     return OK;
 }
@@ -101,23 +109,20 @@ enum err group_clone_is_unplaced(struct lane *lane, struct state *state, bool *o
     return OK;
 }
 
-static void flush_on_lane(struct lane *lane, void *argument)
+static enum err flush_on_lane(struct lane *lane, void *kv)
 {
-    struct write_job *job = argument;
-    job->err = kv_flush(lane, job->clone->kv);
+    return kv_flush(lane, kv);
 }
 
 static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)
 {
     struct group_clone *clone = CONTAINER_OF(seed, struct group_clone, seed);
-    struct write_job job = {.clone = clone};
     clone->lane = server->apply_lane;
     clone->kv = server->kv;
     TRY(clone->fill(io, clone));
     if (clone->range.group != META_ROOT_GROUP)
         TRY(mark_unplaced(io, clone));
-    TRY(lane_run(io, clone->lane, flush_on_lane, &job));
-    return job.err;
+    return lane_try(io, clone->lane, flush_on_lane, clone->kv);
 }
 
 /* --- the replica --- */
@@ -142,19 +147,15 @@ enum err group_clone_create(struct io *io, struct group_clone *clone,
                             const struct meta_server_options *options,
                             const struct meta_incarnation *incarnation)
 {
-    AUTO_VALUE(group_survey) made = {0};
     struct meta_server_options with = *options;
     if (clone->range.group != META_ROOT_GROUP)
         with.log_segment_bytes = range_log_segment_bytes(with.log_segment_bytes);
     TRY(create_replica(io, clone, with));
-    TRY(group_survey_load(io, &options->directory, 1, &made));
-    if (!made.replicas[0].whole)
-        return FAIL(ERR_IO, "cannot read back the new replica directory=%s", options->directory);
-    made.incarnation = *incarnation;
-    made.upgrades = clone->upgrades;
-    made.tail = clone->tail;
-    made.complete = false; /* turns the recovery hold on */
-    return group_recovery_append(io, &made, &made.replicas[0], with.log_segment_bytes);
+    struct group_survey recovery = {.incarnation = *incarnation,
+                                    .upgrades = clone->upgrades,
+                                    .tail = clone->tail,
+                                    .complete = false}; /* turns the recovery hold on */
+    return group_recovery_append_to_new(io, &recovery, options->directory, with.log_segment_bytes);
 }
 
 /* --- its place --- */

@@ -38,6 +38,12 @@ typedef enum err group_clone_put_fn(struct lane *lane, struct group_clone *clone
 /* Write a batch of rows (meta_rows_next). With `put` NULL, all are kept. */
 enum err group_clone_write(struct io *io, struct group_clone *clone, struct slice rows,
                            group_clone_put_fn *put);
+typedef enum err group_clone_next_fn(struct io *io, void *context, struct bytes *out_rows,
+                                     bool *out_ended);
+/* The same for all batches of a section of a backup, which `next` reads. */
+enum err group_clone_write_section(struct io *io, struct group_clone *clone,
+                                   const struct meta_section *section, group_clone_next_fn *next,
+                                   void *context, group_clone_put_fn *put);
 /* Flush the store if much has been written. */
 enum err group_clone_bound_memory(struct lane *lane, const struct group_clone *clone);
 

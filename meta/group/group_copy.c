@@ -1,13 +1,13 @@
 /* See group_copy.h. */
 #include "group_copy.h"
-#include "base/encode.h"
+#include "backup_rows.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "group_core.h"
+#include "group_lane.h"
 #include "group_lend.h"
 #include "server_core.h"
 #include <assert.h>
-#include <inttypes.h>
 
 /* --- reading --- */
 
@@ -29,17 +29,7 @@ void copy_reader_deinit(struct copy_reader *reader)
     *reader = (struct copy_reader){0};
 }
 
-static void add_row(struct bytes *out, struct slice key, struct slice value)
-{
-    uint8_t lengths[COPY_LENGTHS_BYTES];
-    store_u32(lengths, (uint32_t)key.bytes);
-    store_u32(lengths + 4, (uint32_t)value.bytes);
-    bytes_append(out, slice_of(lengths, sizeof lengths));
-    bytes_append(out, key);
-    bytes_append(out, value);
-}
-
-static void read_on_lane(struct lane *lane, void *argument)
+static enum err read_on_lane(struct lane *lane, void *argument)
 {
     struct copy_reader *reader = argument;
     AUTO(kv_iterator) iterator = kv_iterator_new(lane, reader->kv, reader->snapshot,
@@ -47,7 +37,7 @@ static void read_on_lane(struct lane *lane, void *argument)
     kv_iterator_seek(iterator, bytes_slice(&reader->next));
     bytes_clear(&reader->rows);
     while (kv_iterator_valid(iterator) && reader->rows.bytes < COPY_BATCH_BYTES) {
-        add_row(&reader->rows, kv_iterator_key(iterator), kv_iterator_value(iterator));
+        rows_append(&reader->rows, kv_iterator_key(iterator), kv_iterator_value(iterator));
         bytes_clear(&reader->next);
         bytes_append(&reader->next, kv_iterator_key(iterator));
         bytes_append_byte(&reader->next, 0);
@@ -55,31 +45,15 @@ static void read_on_lane(struct lane *lane, void *argument)
     }
     reader->ended = !kv_iterator_valid(iterator);
     assert(!reader->rows.overflow);
-    reader->err = kv_iterator_error(iterator);
+    return kv_iterator_error(iterator);
 }
 
 enum err copy_reader_next(struct io *io, struct copy_reader *reader)
 {
-    TRY(lane_run(io, reader->lane, read_on_lane, reader));
-    return reader->err;
+    return lane_try(io, reader->lane, read_on_lane, reader);
 }
 
 /* --- taking in --- */
-
-/* The next row of a batch, which may be another host's. */
-static enum err next_row(struct slice *batch, struct slice *out_key, struct slice *out_value)
-{
-    size_t key = batch->bytes < COPY_LENGTHS_BYTES ? 0 : load_u32(batch->data);
-    size_t value = batch->bytes < COPY_LENGTHS_BYTES ? 0 : load_u32(batch->data + 4);
-    if (key == 0 || key > KV_KEY_BYTES_MAX || value > KV_VALUE_BYTES_MAX ||
-        key + value > batch->bytes - COPY_LENGTHS_BYTES)
-        return FAIL(ERR_CORRUPT, "malformed rows in a state copy bytes=%zu", batch->bytes);
-    *batch = slice_skip(*batch, COPY_LENGTHS_BYTES);
-    *out_key = slice_of(batch->data, key);
-    *out_value = slice_of(batch->data + key, value);
-    *batch = slice_skip(*batch, key + value);
-    return OK;
-}
 
 static bool comes_last(struct slice key)
 {
@@ -93,6 +67,13 @@ struct intake {
     struct hasher *hasher;
 };
 
+static void intake_deinit(struct intake *intake)
+{
+    bytes_deinit(&intake->rows);
+    bytes_deinit(&intake->last);
+    hasher_free(intake->hasher);
+}
+
 static enum err take_batch(struct intake *intake, struct slice batch)
 {
     hasher_update(intake->hasher, batch);
@@ -100,8 +81,8 @@ static enum err take_batch(struct intake *intake, struct slice batch)
     while (batch.bytes > 0) {
         struct slice key;
         struct slice value;
-        TRY(next_row(&batch, &key, &value));
-        add_row(comes_last(key) ? &intake->last : &intake->rows, key, value);
+        TRY(meta_rows_next(&batch, &key, &value));
+        rows_append(comes_last(key) ? &intake->last : &intake->rows, key, value);
     }
     return intake->last.overflow ? FAIL(ERR_CORRUPT, "final rows of a state copy are too large")
                                  : OK;
@@ -110,25 +91,23 @@ static enum err take_batch(struct intake *intake, struct slice batch)
 struct write_job {
     struct kv *kv;
     struct slice rows;
-    enum err err;
 };
 
-static void write_on_lane(struct lane *lane, void *argument)
+static enum err write_on_lane(struct lane *lane, void *argument)
 {
     struct write_job *job = argument;
     AUTO(kv_batch) batch = kv_batch_new(job->kv);
     struct slice rows = job->rows;
     struct slice key;
     struct slice value;
-    while (rows.bytes > 0 && next_row(&rows, &key, &value) == OK)
+    while (rows.bytes > 0 && meta_rows_next(&rows, &key, &value) == OK)
         kv_batch_put(batch, key, value);
-    job->err = kv_write(lane, job->kv, batch);
+    return kv_write(lane, job->kv, batch);
 }
 
-static void flush_on_lane(struct lane *lane, void *argument)
+static enum err flush_on_lane(struct lane *lane, void *kv)
 {
-    struct write_job *job = argument;
-    job->err = kv_flush(lane, job->kv);
+    return kv_flush(lane, kv);
 }
 
 /* --- the whole --- */
@@ -136,8 +115,7 @@ static void flush_on_lane(struct lane *lane, void *argument)
 static enum err write_rows(struct io *io, struct meta_server *server, const struct bytes *rows)
 {
     struct write_job job = {.kv = server->kv, .rows = bytes_slice(rows)};
-    TRY(lane_run(io, server->apply_lane, write_on_lane, &job));
-    return job.err;
+    return lane_try(io, server->apply_lane, write_on_lane, &job);
 }
 
 static enum err pace(struct io *io, const struct group_copy *copy, size_t bytes)
@@ -171,25 +149,22 @@ static enum err copy_rows(struct io *io, struct group_copy *copy, struct meta_se
         TRY(pace(io, copy, batch.bytes));
     }
     TRY(write_rows(io, server, &intake->last));
-    struct write_job job = {.kv = server->kv};
-    TRY(lane_run(io, server->flush_lane, flush_on_lane, &job));
-    return job.err;
+    return lane_try(io, server->flush_lane, flush_on_lane, server->kv);
 }
 
 static enum err read_back(struct io *io, struct group_copy *copy, struct meta_server *server,
-                          struct hasher *hasher)
+                          struct hash128 written)
 {
-    struct copy_reader reader;
-    enum err err = OK;
+    AUTO(hasher) hasher = hasher_new();
+    AUTO_VALUE(copy_reader) reader = {0};
     copy_reader_init(&reader, server->read_lane, server->kv, NULL);
-    while (err == OK && !reader.ended) {
-        err = copy_reader_next(io, &reader);
+    while (!reader.ended) {
+        TRY(copy_reader_next(io, &reader));
         hasher_update(hasher, bytes_slice(&reader.rows));
-        if (err == OK)
-            err = pace(io, copy, reader.rows.bytes);
+        TRY(pace(io, copy, reader.rows.bytes));
     }
-    copy_reader_deinit(&reader);
-    return err;
+    struct hash128 found = hasher_value(hasher);
+    return hash128_equal(&written, &found) ? OK : FAIL(ERR_CORRUPT, "state copy hash mismatch");
 }
 
 /* A sole voter commits nothing without its learner, which must therefore be able to log and flush
@@ -206,24 +181,14 @@ static enum err check_cycle(struct io *io, struct meta_server *server)
 static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)
 {
     struct group_copy *copy = CONTAINER_OF(seed, struct group_copy, seed);
-    struct intake intake = {.rows = {.max = COPY_BATCH_BYTES_MAX},
-                            .last = {.max = COPY_BATCH_BYTES_MAX},
-                            .hasher = hasher_new()};
-    struct hasher *back = hasher_new();
-    enum err err = copy_rows(io, copy, server, &intake);
-    if (err == OK && copy->is_of_sole_voter)
-        err = check_cycle(io, server);
-    if (err == OK)
-        err = read_back(io, copy, server, back);
-    struct hash128 wrote = hasher_value(intake.hasher);
-    struct hash128 found = hasher_value(back);
-    if (err == OK && !hash128_equal(&wrote, &found))
-        err = FAIL(ERR_CORRUPT, "state copy hash mismatch");
-    bytes_deinit(&intake.rows);
-    bytes_deinit(&intake.last);
-    hasher_free(intake.hasher);
-    hasher_free(back);
-    return err;
+    AUTO_VALUE(intake)
+    intake = {.rows = {.max = COPY_BATCH_BYTES_MAX},
+              .last = {.max = COPY_BATCH_BYTES_MAX},
+              .hasher = hasher_new()};
+    TRY(copy_rows(io, copy, server, &intake));
+    if (copy->is_of_sole_voter)
+        TRY(check_cycle(io, server));
+    return read_back(io, copy, server, hasher_value(intake.hasher));
 }
 
 /* --- the source --- */

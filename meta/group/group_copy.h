@@ -26,7 +26,6 @@ struct copy_reader {
     struct bytes next; /* key to go on with */
     struct bytes rows; /* of the last batch: lengths, key, value */
     bool ended;        /* there are no more */
-    enum err err;
 };
 void copy_reader_init(struct copy_reader *reader, struct lane *lane, struct kv *kv,
                       struct kv_snapshot *snapshot);

@@ -232,6 +232,7 @@ struct meta_group {
 /* --- group_state.c --- */
 /* The caller runs on the home of the group (I380). */
 void group_assert_home(const struct meta_group *group);
+struct raft_status group_raft_status(const struct meta_server *server);
 bool group_replica_runs(const struct meta_server *server);
 /* Such a replica may still send heartbeats, but can acknowledge no entry. */
 bool group_drive_hangs(const struct meta_server *server);

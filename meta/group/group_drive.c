@@ -175,8 +175,7 @@ static const struct raft_membership *known_membership(const struct meta_group *g
     struct raft_status best_status = {0};
     for (uint32_t i = 0; i < group->replica_count; i++) {
         const struct meta_server *server = group->replicas[i];
-        struct raft_status status;
-        raft_status_get(server->raft, &status);
+        struct raft_status status = group_raft_status(server);
         if (server->failed)
             continue;
         if (server == group->leader && server->role == RAFT_LEADER)
@@ -194,9 +193,8 @@ static const struct raft_membership *known_membership(const struct meta_group *g
  * between, which shows in the terms. */
 static bool leader_has_all(const struct meta_server *leader, const struct meta_offline_log *log)
 {
-    struct raft_status status;
     uint64_t term = 0;
-    raft_status_get(leader->raft, &status);
+    struct raft_status status = group_raft_status(leader);
     bool cut = log->last_index < status.compacted_index;
     if (raft_term_get(leader->raft, cut ? status.compacted_index : log->last_index, &term) != OK)
         return false;

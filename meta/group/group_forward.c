@@ -150,8 +150,7 @@ static void confirm_leader(const struct meta_group *group, struct bytes *out_fie
     const struct meta_server *server = group_reader(group);
     if (server == NULL || !group_replica_runs(server) || server->reads_only)
         return;
-    struct raft_status status;
-    raft_status_get(server->raft, &status);
+    struct raft_status status = group_raft_status(server);
     encode_varint(out_fields, server->options.replica_id);
     encode_varint(out_fields, status.term);
     encode_varint(out_fields, status.leader);

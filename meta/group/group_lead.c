@@ -224,10 +224,9 @@ void group_hurry(struct meta_group *group)
             struct meta_server *server = group->replicas[i];
             if (!group_replica_runs(server) || server->reads_only)
                 continue;
-            struct raft_status status;
             raft_tick(server->raft);
             server_wake(server);
-            raft_status_get(server->raft, &status);
+            struct raft_status status = group_raft_status(server);
             if (status.role != RAFT_FOLLOWER)
                 return;
         }
@@ -600,8 +599,7 @@ uint64_t group_slowest(const struct meta_server *server)
     }
     uint64_t slowest = UINT64_MAX, changed = 0;
     const struct raft_membership *m = raft_membership_get(leader->raft, &changed);
-    struct raft_status status;
-    raft_status_get(leader->raft, &status);
+    struct raft_status status = group_raft_status(leader);
     if (changed > status.commit_index)
         return 0; /* who leads next may still need those that were in the one before */
     const uint64_t *const parts[] = {m->voters, m->old_voters, m->learners};

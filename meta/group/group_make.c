@@ -93,8 +93,7 @@ static struct meta_server *choose_source(const struct meta_group *group)
 {
     struct meta_server *source = group->leader;
     const struct raft_membership *membership = raft_membership_get(group->leader->raft, NULL);
-    struct raft_status leader;
-    raft_status_get(group->leader->raft, &leader);
+    struct raft_status leader = group_raft_status(group->leader);
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
         /* The copy must catch up from the leader's log, which is short if the leader is new. */

@@ -5,7 +5,8 @@
 #include "base/text_list.h"
 #include "group_aside.h"
 #include "group_copy.h"
-#include "group_core.h"
+#include "group_lane.h"
+#include "group_reconcile.h"
 #include "group_replace.h"
 #include "group_sources.h"
 #include "group_survey.h"
@@ -132,13 +133,7 @@ struct store {
     struct key_range range;
     const char *path;
     struct kv_provider *provider;
-    enum err err;
 };
-
-static char *state_path(const char *directory, uint64_t replica_id)
-{
-    return mem_format("%s/state/%016" PRIx64, directory, replica_id);
-}
 
 static void store_deinit(struct store *store)
 {
@@ -148,32 +143,26 @@ static void store_deinit(struct store *store)
     lane_free(store->lane);
 }
 
-static enum err open_on(struct lane *lane, struct store *store)
+static enum err open_on_lane(struct lane *lane, void *argument)
 {
+    struct store *store = argument;
     struct kv_options options = {.create = false};
     TRY(kv_open(store->provider, lane, store->path, &options, &store->kv));
     TRY(state_open(lane, store->kv, &store->state));
     return state_source_range(lane, store->state, &store->range);
 }
 
-static void open_on_lane(struct lane *lane, void *argument)
-{
-    struct store *store = argument;
-    store->err = open_on(lane, store);
-}
-
 static enum err store_open(struct io *io, struct store *store)
 {
     TRY(lane_new(io, "recover", 1, &store->lane));
     TRY(lane_new(io, "recover-read", COPY_THREADS, &store->read_lane));
-    TRY(lane_run(io, store->lane, open_on_lane, store));
-    return store->err;
+    return lane_try(io, store->lane, open_on_lane, store);
 }
 
 enum err meta_replica_verify(struct io *io, struct kv_provider *kv, const char *directory,
                              const struct meta_offline_log *log, struct range_source *source)
 {
-    AUTO_STRING path = state_path(directory, log->replica_id);
+    AUTO_STRING path = server_store_path(directory, log->replica_id);
     AUTO_VALUE(store) store = {.path = path, .provider = kv};
     enum err err = store_open(io, &store);
     TRY(err == ERR_NOT_FOUND || err == ERR_IO ? ERR_CORRUPT : err);
@@ -228,16 +217,6 @@ static enum err make_from_store(struct io *io, const struct recovery *recovery,
     return err;
 }
 
-static enum err append_to_copy(struct io *io, const struct group_survey *survey,
-                               const char *directory)
-{
-    AUTO_VALUE(group_survey) made = {0};
-    TRY(group_survey_load(io, &directory, 1, &made));
-    if (!made.replicas[0].whole)
-        return FAIL(ERR_IO, "cannot read back the new replica directory=%s", directory);
-    return group_recovery_append(io, survey, &made.replicas[0], 0);
-}
-
 /* The store or the tail goes further than what is left of the log: a new replica is made from them,
  * under a new id, and takes the place of the old one. The old logs stay as they are. */
 static enum err recover_from_store(struct io *io, struct recovery *recovery,
@@ -245,9 +224,7 @@ static enum err recover_from_store(struct io *io, struct recovery *recovery,
 {
     const struct meta_recover_options *options = recovery->options;
     AUTO_STRING directory = group_replacement_path(replica->directory);
-    uint64_t id = 0;
-    io_random(io, &id, sizeof id);
-    id |= 1; /* never 0 */
+    uint64_t id = group_new_replica_id(io);
     TRY(io_remove_tree(io, directory));
     TRY(make_from_store(io, recovery, replica, store, directory, id));
     struct state_position stored = state_position(store->state);
@@ -255,7 +232,7 @@ static enum err recover_from_store(struct io *io, struct recovery *recovery,
                                     ? recovery->survey.tail->last
                                     : (struct meta_position){stored.term, stored.index};
     TRY(group_recovery_begin(io, &recovery->survey, last.term, last.index));
-    TRY(append_to_copy(io, &recovery->survey, directory));
+    TRY(group_recovery_append_to_new(io, &recovery->survey, directory, 0));
     TRY(group_replace(io, options->kv, replica->directory, group_aside_word(replica)));
     return group_recovery_supersede(io, &recovery->survey);
 }
@@ -264,7 +241,7 @@ static enum err recover_from_store(struct io *io, struct recovery *recovery,
 static enum err recover_damaged(struct io *io, struct recovery *recovery)
 {
     const struct survey_replica *replica = &recovery->survey.replicas[recovery->survey.best];
-    AUTO_STRING path = state_path(replica->directory, replica->log.found.replica_id);
+    AUTO_STRING path = server_store_path(replica->directory, replica->log.found.replica_id);
     AUTO_VALUE(store) store = {.path = path, .provider = recovery->options->kv};
     TRY(store_open(io, &store));
     if (recovery->survey.tail != NULL)

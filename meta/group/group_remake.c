@@ -36,9 +36,8 @@ static bool leader_agrees(struct io *io, struct meta_group *group, uint64_t repl
 static bool does_without(const struct meta_server *leader, const struct raft_membership *m,
                          uint64_t replica)
 {
-    struct raft_status status;
     struct meta_voters voters;
-    raft_status_get(leader->raft, &status);
+    struct raft_status status = group_raft_status(leader);
     meta_group_voters(leader->group, &voters);
     assert(voters.current.count == m->voter_count); /* and in the same order */
     uint32_t healthy = 0;

@@ -169,45 +169,32 @@ static enum err write_directory(struct io *io, struct restore *restore, struct b
     return OK;
 }
 
-static void append_record(const struct restore *restore, struct bytes *rows)
+static void append_setting(struct bytes *rows, enum setting_kind kind, uint64_t id,
+                           struct slice content)
 {
-    AUTO_VALUE(bytes) record = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct row_key key = row_key_2(TABLE_SETTING, SETTING_RESTORED, 0);
-    restored_encode(&record, &restore->record);
-    bytes_row_encode(&value, bytes_slice(&record));
-    rows_append(rows, row_key_slice(&key), bytes_slice(&value));
-    if (!restore->options->lacks_catalog)
-        return;
-    static const uint8_t no_position[] = {0, 0};
-    key = row_key_2(TABLE_SETTING, SETTING_NEWER_CATALOG, META_CATALOG_MISSING_ID);
-    bytes_clear(&value);
-    bytes_row_encode(&value, slice_of(no_position, sizeof no_position));
+    struct row_key key = row_key_2(TABLE_SETTING, kind, id);
+    bytes_row_encode(&value, content);
     rows_append(rows, row_key_slice(&key), bytes_slice(&value));
 }
 
-/* All ranges return to the backup, so the root must not adopt the groups that survive. */
-static void forbid_adoption(struct bytes *rows)
+static void append_record(const struct restore *restore, struct bytes *rows)
 {
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct row_key key = row_key_2(TABLE_SETTING, SETTING_ADOPTION, ADOPTION_FORBIDDEN);
-    bytes_row_encode(&value, slice_of_text("1"));
-    rows_append(rows, row_key_slice(&key), bytes_slice(&value));
+    static const uint8_t no_position[] = {0, 0};
+    AUTO_VALUE(bytes) record = {.max = META_SETTING_BYTES_MAX};
+    restored_encode(&record, &restore->record);
+    append_setting(rows, SETTING_RESTORED, 0, bytes_slice(&record));
+    if (restore->options->lacks_catalog)
+        append_setting(rows, SETTING_NEWER_CATALOG, META_CATALOG_MISSING_ID,
+                       slice_of(no_position, sizeof no_position));
 }
 
 static enum err fill_section(struct io *io, struct group_clone *clone)
 {
-    struct restore *restore = restore_of(clone);
-    const struct meta_restore_options *options = restore->options;
-    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
-    bool ended = false;
-    for (uint64_t i = 0; i < restore->section->batch_count; i++, bytes_clear(&rows)) {
-        if (ended)
-            return FAIL(ERR_CORRUPT, "the backup is shorter than when it was verified");
-        TRY(options->next(io, options->context, &rows, &ended));
-        TRY(group_clone_write(io, clone, bytes_slice(&rows), clone->tail == NULL ? put_row : NULL));
-    }
-    return OK;
+    const struct restore *restore = restore_of(clone);
+    return group_clone_write_section(io, clone, restore->section, restore->options->next,
+                                     restore->options->context,
+                                     clone->tail == NULL ? put_row : NULL);
 }
 
 static enum err fill_root(struct io *io, struct group_clone *clone)
@@ -222,8 +209,9 @@ static enum err fill_root(struct io *io, struct group_clone *clone)
     TRY(fill_section(io, clone));
     if (renumbers(restore))
         TRY(write_directory(io, restore, &rows));
+    /* All ranges return to the backup, so the root must not adopt the groups that survive. */
     if (!restore->options->is_root_only)
-        forbid_adoption(&rows);
+        append_setting(&rows, SETTING_ADOPTION, ADOPTION_FORBIDDEN, slice_of_text("1"));
     append_record(restore, &rows);
     return group_clone_write(io, clone, bytes_slice(&rows), NULL);
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "group_aside.h"
 #include "group_clone.h"
+#include "group_lane.h"
 #include "group_ranges.h"
 #include "group_reactor.h"
 #include "group_reconcile.h"
@@ -18,9 +19,8 @@ static_assert((int)RAFT_VOTERS_MAX <= (int)RANGE_SOURCE_VOTERS_MAX);
 
 struct meta_position group_source_last(const struct meta_server *server)
 {
-    struct raft_status status;
     struct meta_position last = {0};
-    raft_status_get(server->raft, &status);
+    struct raft_status status = group_raft_status(server);
     last.index = status.last_index;
     (void)raft_term_get(server->raft, last.index, &last.term); /* it has its last entry */
     return last;
@@ -196,22 +196,15 @@ enum err group_list_sources(struct io *io, struct meta_group *root,
 
 /* --- verifying them --- */
 
-struct verification {
-    struct kv *kv;
-    enum err err;
-};
-
-static void verify_on_lane(struct lane *lane, void *argument)
+static enum err verify_on_lane(struct lane *lane, void *kv)
 {
-    struct verification *job = argument;
-    job->err = kv_verify(lane, job->kv);
+    return kv_verify(lane, kv);
 }
 
 enum err group_source_verify_store(struct io *io, struct lane *lane, struct kv *kv)
 {
-    struct verification job = {.kv = kv};
-    TRY(lane_run(io, lane, verify_on_lane, &job));
-    return job.err == ERR_IO ? ERR_CORRUPT : job.err;
+    enum err err = lane_try(io, lane, verify_on_lane, kv);
+    return err == ERR_IO ? ERR_CORRUPT : err;
 }
 
 static bool is_closing(const struct reconciler *r)

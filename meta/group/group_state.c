@@ -19,6 +19,13 @@ void group_assert_home(const struct meta_group *group)
         assert(!io_is_current(group->ports[i].io));
 }
 
+struct raft_status group_raft_status(const struct meta_server *server)
+{
+    struct raft_status status;
+    raft_status_get(server->raft, &status);
+    return status;
+}
+
 bool group_replica_runs(const struct meta_server *server)
 {
     return !server->failed && !server->stopping && server->driver != NULL;
@@ -115,8 +122,7 @@ const struct meta_incarnation *meta_group_incarnation(const struct meta_group *g
 bool group_is_stranded(const struct meta_server *leader, uint64_t replica_id)
 {
     struct raft_progress_status progress;
-    struct raft_status status;
-    raft_status_get(leader->raft, &status);
+    struct raft_status status = group_raft_status(leader);
     return raft_progress_get(leader->raft, replica_id, &progress) == OK &&
            progress.next <= status.compacted_index;
 }
@@ -124,8 +130,7 @@ bool group_is_stranded(const struct meta_server *leader, uint64_t replica_id)
 bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id)
 {
     struct raft_progress_status progress;
-    struct raft_status status;
-    raft_status_get(leader->raft, &status);
+    struct raft_status status = group_raft_status(leader);
     return replica_id == leader->options.replica_id ||
            (raft_progress_get(leader->raft, replica_id, &progress) == OK &&
             progress.state == RAFT_REPLICATE &&

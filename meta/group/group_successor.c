@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "group_clone.h"
 #include "group_copy.h"
+#include "group_lane.h"
 #include "group_ranges.h"
 #include "group_reactor.h"
 #include "group_reconcile.h"
@@ -33,7 +34,6 @@ struct successor {
     uint64_t term;     /* the highest that the source knows */
     struct state *state;
     enum err (*step)(struct lane *lane, struct successor *successor);
-    enum err err;
 };
 
 /* --- the rows --- */
@@ -46,20 +46,6 @@ static enum err copy_replica(struct io *io, struct successor *successor)
             return FAIL(ERR_BUSY, "the replica has stopped during its recovery");
         TRY(copy_reader_next(io, reader));
         TRY(group_clone_write(io, &successor->clone, bytes_slice(&reader->rows), NULL));
-    }
-    return OK;
-}
-
-static enum err copy_section(struct io *io, struct successor *successor)
-{
-    const struct range_backup *backup = successor->plan.backup;
-    AUTO_VALUE(bytes) rows = {.max = META_ROWS_BYTES_MAX};
-    bool ended = false;
-    for (uint64_t i = 0; i < successor->plan.section->batch_count; i++, bytes_clear(&rows)) {
-        if (ended)
-            return FAIL(ERR_CORRUPT, "the backup is shorter than when it was verified");
-        TRY(backup->next(io, backup->context, &rows, &ended));
-        TRY(group_clone_write(io, &successor->clone, bytes_slice(&rows), NULL));
     }
     return OK;
 }
@@ -137,27 +123,18 @@ static enum err trim(struct lane *lane, struct successor *successor)
     return state_successor_trim(lane, successor->state, &successor->plan.trim);
 }
 
-static void step_on_lane(struct lane *lane, void *argument)
+static enum err step_on_lane(struct lane *lane, void *argument)
 {
     struct successor *successor = argument;
-    successor->err = successor->step(lane, successor);
-    if (successor->err == OK)
-        successor->err = group_clone_bound_memory(lane, &successor->clone);
+    TRY(successor->step(lane, successor));
+    return group_clone_bound_memory(lane, &successor->clone);
 }
 
 static enum err run_step(struct io *io, struct successor *successor,
                          enum err (*step)(struct lane *lane, struct successor *successor))
 {
     successor->step = step;
-    TRY(lane_run(io, successor->clone.lane, step_on_lane, successor));
-    return successor->err;
-}
-
-static uint64_t term_of(const struct meta_server *server)
-{
-    struct raft_status status;
-    raft_status_get(server->raft, &status);
-    return status.term;
+    return lane_try(io, successor->clone.lane, step_on_lane, successor);
 }
 
 static enum err replay_log(struct io *io, struct successor *successor)
@@ -169,7 +146,7 @@ static enum err replay_log(struct io *io, struct successor *successor)
                           state_position(successor->state).index + 1, last, ENTRIES_BYTES_MAX,
                           &successor->entries));
         /* Entries are replaced only by the leader of a later term. */
-        if (source->failed || term_of(source) != successor->term)
+        if (source->failed || group_raft_status(source).term != successor->term)
             return FAIL(ERR_BUSY, "the replica has changed during its recovery");
         TRY(run_step(io, successor, replay_entries));
     }
@@ -219,7 +196,9 @@ static enum err fill(struct io *io, struct group_clone *clone)
         TRY(copy_replica(io, successor));
         break;
     case RANGE_FROM_BACKUP:
-        TRY(copy_section(io, successor));
+        TRY(group_clone_write_section(io, clone, successor->plan.section,
+                                      successor->plan.backup->next, successor->plan.backup->context,
+                                      NULL));
         break;
     case RANGE_FROM_NOTHING:
         TRY(write_empty(io, clone));
@@ -352,7 +331,7 @@ static enum err create_from_replica(struct io *io, struct meta_group *root,
     struct meta_server *source = successor->source;
     const struct server_seed *seed = &successor->copy.seed;
     TRY(group_copy_begin_from(io, &successor->copy, source));
-    successor->term = term_of(source);
+    successor->term = group_raft_status(source).term;
     /* The root goes on meanwhile, and its new entries do not concern these keys. */
     successor->clone.position = source->group == root
                                     ? (struct meta_position){seed->term, seed->index}

@@ -353,8 +353,8 @@ static enum err append_entries(struct io *io, struct meta_log *log,
     return meta_log_wait(io, log, ticket);
 }
 
-enum err group_recovery_append(struct io *io, const struct group_survey *survey,
-                               const struct survey_replica *replica, uint64_t segment_bytes)
+static enum err append_recovery(struct io *io, const struct group_survey *survey,
+                                const struct survey_replica *replica, uint64_t segment_bytes)
 {
     AUTO(metrics) metrics = metrics_new();
     AUTO_STRING path = mem_format("%s/log", replica->directory);
@@ -368,6 +368,16 @@ enum err group_recovery_append(struct io *io, const struct group_survey *survey,
     enum err err = append_entries(io, log, survey, replica);
     meta_log_close(io, log);
     return err;
+}
+
+enum err group_recovery_append_to_new(struct io *io, const struct group_survey *survey,
+                                      const char *directory, uint64_t segment_bytes)
+{
+    AUTO_VALUE(group_survey) made = {0};
+    TRY(group_survey_load(io, &directory, 1, &made));
+    if (!made.replicas[0].whole)
+        return FAIL(ERR_IO, "cannot read back the new replica directory=%s", directory);
+    return append_recovery(io, survey, &made.replicas[0], segment_bytes);
 }
 
 const char *group_aside_word(const struct survey_replica *replica)
@@ -400,7 +410,7 @@ enum err group_survey_recover(struct io *io, struct group_survey *survey, uint64
     assert(survey->best < survey->count);
     const struct survey_replica *best = &survey->replicas[survey->best];
     TRY(group_recovery_begin(io, survey, best->log.found.last_term, best->log.found.last_index));
-    TRY(group_recovery_append(io, survey, best, segment_bytes));
+    TRY(append_recovery(io, survey, best, segment_bytes));
     log_warn("meta: recovered, the only voter is now replica=%016" PRIx64
              " directory=%s last index=%" PRIu64 " term=%" PRIu64 " incarnation=%" PRIu64,
              best->log.found.replica_id, best->directory, best->log.found.last_index,

@@ -61,10 +61,10 @@ enum err group_survey_recover(struct io *io, struct group_survey *survey, uint64
  * (`last_term`, `last_index`), and announce it beside the best replica. */
 enum err group_recovery_begin(struct io *io, struct group_survey *survey, uint64_t last_term,
                               uint64_t last_index);
-/* Second: append the entries of the recovery to a log. Once that log is in the place of the best
- * replica, the recovery has happened. */
-enum err group_recovery_append(struct io *io, const struct group_survey *survey,
-                               const struct survey_replica *replica, uint64_t segment_bytes);
+/* Second: append the entries of the recovery to the log of a new replica. Once that is in the place
+ * of the best one, the recovery has happened. */
+enum err group_recovery_append_to_new(struct io *io, const struct group_survey *survey,
+                                      const char *directory, uint64_t segment_bytes);
 /* The membership with which the log of a new replica begins. It must not lead, or create the child
  * of a split, while it has yet to pass the entries of a tail. */
 struct raft_membership group_recovery_membership(uint64_t replica_id, const struct log_tail *tail);

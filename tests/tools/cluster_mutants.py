@@ -530,7 +530,7 @@ MUTANTS = (
     Mutant("any-key", "cluster/hello.c", "if (!key_fits(known, hello, key))", "if (false)", ("test_hello",)),
     Mutant("drives-of-two-hosts-alike", "cluster/hello.c", "if (hello->node_id == own->node_id)", "if (false)",
            ("test_hello",)),
-    Mutant("copy-loses-rows", "meta/group/group_copy.c", "while (rows.bytes > 0 && next_row(",
+    Mutant("copy-loses-rows", "meta/group/group_copy.c", "while (rows.bytes > 0 && meta_rows_next(",
            "while (rows.bytes > 512 && next_row(", ("test_metadata_hosts",)),
     Mutant("lost-drives-lower-the-flag", "storaged/placement/policy.c",
            "flag.parity_shards <= layout->parity_committed;",

@@ -29,8 +29,7 @@
 static struct group_drive *find_drive(const struct reconciler *r,
                                       const struct meta_group_drive *wanted)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         if (strcmp(drive->directory, wanted->directory) == 0 &&
             memcmp(drive->drive, wanted->drive, sizeof drive->drive) == 0)
             return drive;
@@ -65,8 +64,8 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
     uint32_t max = sizeof r->drives / sizeof r->drives[0];
     if (count > META_DRIVES_MAX || added > max - r->drive_count)
         return FAIL(ERR_LIMIT, "drives=%" PRIu32, count);
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        r->drives[i]->listed = false;
+    GROUP_DRIVE_EACH (other, r)
+        other->listed = false;
     for (uint32_t i = 0; i < count; i++) {
         struct group_drive *drive = find_drive(r, &drives[i]);
         if (drive == NULL) {
@@ -125,10 +124,10 @@ static enum err create_first(struct io *io, struct reconciler *r)
         log_error("meta: no metadata found on any drive; reattach the drives that hold it");
         return FAIL(ERR_CORRUPT, "no replica on %" PRIu32 " drives", r->drive_count);
     }
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        if (r->drives[i]->usable && !r->drives[i]->full) {
-            r->drives[i]->unknown = false;
-            return group_create_first(io, r, r->drives[i]);
+    GROUP_DRIVE_EACH (drive, r)
+        if (drive->usable && !drive->full) {
+            drive->unknown = false;
+            return group_create_first(io, r, drive);
         }
     return FAIL(ERR_NOT_FOUND, "no usable drive");
 }
@@ -151,8 +150,8 @@ static enum err open_one(struct io *io, struct reconciler *r, struct group_surve
 
 static void close_all(struct io *io, struct reconciler *r)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        group_close_replica(io, r, r->drives[i]);
+    GROUP_DRIVE_EACH (drive, r)
+        group_close_replica(io, r, drive);
 }
 
 /* All whole members; then those that opened are a quorum, or not. */
@@ -233,8 +232,8 @@ static enum err start_without_quorum(struct io *io, struct reconciler *r,
         return start_reading(io, r, survey);
     TRY(group_survey_recover(io, survey, r->options.log_segment_bytes));
     r->incarnation = survey->incarnation;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        r->drives[i]->broken = false;
+    GROUP_DRIVE_EACH (drive, r)
+        drive->broken = false;
     TRY(open_one(io, r, survey, survey->best, false));
     return r->drives[survey->best]->server != NULL ? OK : ERR_CORRUPT;
 }
@@ -310,8 +309,8 @@ static enum err wait_for_leader(struct io *io, struct reconciler *r)
     uint64_t until_ns = io_now_ns(io) + START_WAIT_NS;
     while (!meta_group_ready(group)) {
         uint32_t running = 0;
-        for (uint32_t i = 0; i < group->replica_count; i++)
-            running += !group->replicas[i]->failed;
+        GROUP_REPLICA_EACH (server, group)
+            running += !server->failed;
         if (running == 0)
             return io_canceled(io) ? ERR_CANCELED
                                    : FAIL(ERR_FENCED, "all replicas stopped during startup");
@@ -338,8 +337,7 @@ enum err group_open(struct io *io, struct reconciler *r)
 static void doubt_logs(struct io *io, struct meta_group *group)
 {
     enum { SKIPPED_MIN = 32, SKIPPED_SPREAD = 96 };
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         uint32_t random = 0;
         io_random(io, &random, sizeof random);
         struct raft_status status = group_raft_status(server);
@@ -470,8 +468,7 @@ static void hand_over(struct io *io, struct meta_group *group)
     uint64_t until_ns = io_now_ns(io) + HAND_OVER_NS;
     const struct raft_membership *m = group_settled_membership(group);
     for (uint32_t i = 0; m != NULL && i < m->voter_count; i++) {
-        const struct group_host *host = group_host_of_replica(group, m->voters[i]);
-        if (host == NULL || !group_host_is_here(group, host) ||
+        if (group_online_host_of(group, m->voters[i]) == NULL ||
             !group_keeps_up(group->leader, m->voters[i]) ||
             raft_transfer_leader(group->leader->raft, m->voters[i]) != OK)
             continue;
@@ -506,8 +503,8 @@ void group_shut_down(struct io *io, struct meta_group *group)
 void group_free(struct meta_group *group)
 {
     struct reconciler *r = group->reconciler;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        group_drive_free(r->drives[i]);
+    GROUP_DRIVE_EACH (drive, r)
+        group_drive_free(drive);
     group_deinit(group);
     load_meter_free(group->load);
     mem_free(group->grants);

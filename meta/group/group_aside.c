@@ -127,9 +127,9 @@ static enum err list_group(struct io *io, struct meta_group *group, void *contex
 {
     const struct listing *listing = context;
     const struct reconciler *r = group->reconciler;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (r->drives[i]->listed && r->drives[i]->usable)
-            list_drive(io, r->drives[i], listing->only_removed, listing->paths);
+    GROUP_DRIVE_EACH (drive, r) {
+        if (drive->listed && drive->usable)
+            list_drive(io, drive, listing->only_removed, listing->paths);
     }
     return OK;
 }

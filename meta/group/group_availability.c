@@ -14,7 +14,7 @@ enum err meta_group_probe(struct io *io, struct meta_group *group)
 enum meta_obstacle meta_group_obstacle(const struct meta_group *group)
 {
     const struct meta_server *reader = group_reader(group);
-    if (reader == NULL && !group_reads_remotely(group))
+    if (reader == NULL && group->hosts == NULL)
         return META_OBSTACLE_NO_REPLICA;
     if (reader == NULL)
         return group_leading_host(group) == NULL ? META_OBSTACLE_NO_LEADER

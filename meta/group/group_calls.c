@@ -125,8 +125,8 @@ static void give_up(struct meta_group *group, enum err err)
     group_answer_all(group, &group->inbox, err);
     group_answer_all(group, &group->waiting, err);
     group_answer_all(group, &group->forward.asking, err);
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        group_answer_all(group, &group->replicas[i]->reads, err);
+    GROUP_REPLICA_EACH (server, group)
+        group_answer_all(group, &server->reads, err);
     group_answer_all(group, &group->outstanding, ERR_OUTCOME_UNKNOWN);
     group->outstanding_bytes = 0;
     group_send_answers(group);

@@ -91,8 +91,8 @@ static bool cast_vote(const struct meta_server *server, uint64_t index, struct h
 static struct ballot own_ballot(const struct meta_group *group, uint64_t index)
 {
     struct ballot ballot = {0};
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        if (cast_vote(group->replicas[i], index, &ballot.votes[ballot.count]))
+    GROUP_REPLICA_EACH (server, group) {
+        if (cast_vote(server, index, &ballot.votes[ballot.count]))
             ballot.count++;
     }
     return ballot;
@@ -173,10 +173,9 @@ static void collect_votes(struct io *io, struct round *round)
     uint32_t asked = 0;
     fiber_group_init(&asking);
     round->all_voted = group_knows_voter_hosts(group);
-    for (uint32_t i = 0; i < group->hosts->used; i++) {
-        const struct group_host *host = &group->hosts->of[i];
+    GROUP_HOST_EACH (host, group) {
         struct question question = {.round = round, .host = host->id};
-        if (host->id == 0 || host->word.replica_count == 0)
+        if (host->word.replica_count == 0)
             continue;
         if (!group_host_is_here(group, host) || ++asked >= BALLOTS_MAX ||
             fiber_group_spawn(io, &asking, ask_fiber, &question) != OK)
@@ -210,8 +209,7 @@ static enum hash_verdict judge_replicas(const struct round *round)
 {
     struct meta_group *group = round->group;
     enum hash_verdict gravest = HASH_AGREED;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         struct hash_vote own;
         /* Raft first: a different log is no faulty memory, and must not be replaced (I426). */
         if (!cast_vote(server, round->index, &own) || raft_leader(server->raft) == 0 ||

@@ -229,6 +229,17 @@ struct meta_group {
     struct gauge *ready_gauge;
 };
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): no declaration can have them. */
+/* Over the first `count` pointers of an array. Like a loop with an index, it sees additions. */
+#define GROUP_POINTER_EACH(type, name, array, count)                                               \
+    for (type *const *name##_at = (array), *name = NULL;                                           \
+         name##_at < (array) + (count) && (name = *name##_at, true); name##_at++)
+/* NOLINTEND(bugprone-macro-parentheses) */
+#define GROUP_REPLICA_EACH(name, group)                                                            \
+    GROUP_POINTER_EACH(struct meta_server, name, (group)->replicas, (group)->replica_count)
+#define GROUP_DRIVE_EACH(name, r)                                                                  \
+    GROUP_POINTER_EACH(struct group_drive, name, (r)->drives, (r)->drive_count)
+
 /* --- group_state.c --- */
 /* The caller runs on the home of the group (I380). */
 void group_assert_home(const struct meta_group *group);
@@ -239,6 +250,9 @@ bool group_drive_hangs(const struct meta_server *server);
 /* The same, or a write of its log has taken ten seconds. The storage may be unable to say so,
  * because it has nothing to write or waits for a proposal of its own. */
 bool group_replica_hangs(const struct meta_server *server);
+/* Whether the replicas here that `counts` accepts are a quorum of the membership of `server`. */
+bool group_has_local_quorum(const struct meta_server *server,
+                            bool (*counts)(const struct meta_server *server));
 /* `server` may be NULL. */
 bool group_replica_leads(const struct meta_server *server);
 struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id);

@@ -34,8 +34,8 @@ void group_drive_free(struct group_drive *drive)
 
 bool group_drive_in_use(const struct reconciler *r, const struct group_drive *drive)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        if (r->drives[i]->busy && strcmp(r->drives[i]->directory, drive->directory) == 0)
+    GROUP_DRIVE_EACH (other, r)
+        if (other->busy && strcmp(other->directory, drive->directory) == 0)
             return true;
     return false;
 }
@@ -173,8 +173,7 @@ static const struct raft_membership *known_membership(const struct meta_group *g
 {
     const struct meta_server *best = NULL;
     struct raft_status best_status = {0};
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        const struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         struct raft_status status = group_raft_status(server);
         if (server->failed)
             continue;

@@ -40,8 +40,8 @@ void meta_group_fence(struct io *io, struct meta_group *group)
     if (group->hosts != NULL)
         group->hosts->ended = true;
     /* Nothing is wrong with these replicas or their drives, and the caller logs the reason. */
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        server_fail(group->replicas[i], ERR_CANCELED, "fence");
+    GROUP_REPLICA_EACH (server, group)
+        server_fail(server, ERR_CANCELED, "fence");
     group_update(group);
     if (group->ranges != NULL)
         group_ranges_fence(group->ranges);
@@ -74,8 +74,8 @@ bool group_fence_conflict(struct io *io, struct reconciler *r)
 {
     struct meta_group *root = group_root(r->group);
     bool has_conflict = false;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        has_conflict |= r->drives[i]->server != NULL && r->drives[i]->server->has_conflict;
+    GROUP_DRIVE_EACH (drive, r)
+        has_conflict |= drive->server != NULL && drive->server->has_conflict;
     if (!has_conflict || r->group->hosts == NULL || root->reconciler->options.conflicts == NULL)
         return false;
     io_call(io, root->home, withdraw, root);

@@ -98,8 +98,8 @@ struct host_replica group_describe_replica(const struct meta_group *group,
 static void describe_replicas(const struct meta_group *group, struct host_word *word)
 {
     const struct reconciler *r = group->reconciler;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        const struct meta_server *server = r->drives[i]->server;
+    GROUP_DRIVE_EACH (drive, r) {
+        const struct meta_server *server = drive->server;
         if (server == NULL || server->failed || word->replica_count == GROUP_REPLICAS_MAX)
             continue;
         uint64_t term = server_leader_term_min(server);
@@ -291,20 +291,9 @@ static enum audience choose_audience(const struct meta_group *group)
     return is_lost ? AUDIENCE_REPLICAS_AND_SEARCH : AUDIENCE_REPLICAS;
 }
 
-static bool names_host(const struct meta_voter_set *set, uint64_t host)
-{
-    for (uint32_t i = 0; i < set->count; i++) {
-        if (set->of[i].host == host)
-            return true;
-    }
-    return false;
-}
-
 static bool may_have_replica(const struct group_host *host)
 {
-    const struct meta_voters *voters = &host->hosts->voters;
-    return host->word.replica_count > 0 || names_host(&voters->current, host->id) ||
-           names_host(&voters->former, host->id);
+    return host->word.replica_count > 0 || group_voters_name(&host->hosts->voters, host->id);
 }
 
 static bool is_in_audience(const struct meta_group *group, enum audience audience,
@@ -334,8 +323,7 @@ static void call_audience(struct io *io, struct meta_group *group, enum audience
 {
     struct group_hosts *hosts = group->hosts;
     hosts->round++;
-    for (uint32_t i = 0; i < hosts->used; i++) {
-        struct group_host *host = &hosts->of[i];
+    GROUP_HOST_EACH (host, group) {
         if (host->listed && host->caller == NULL && is_in_audience(group, audience, host))
             (void)fiber_group_spawn(io, &hosts->fibers, call_fiber, host); /* or next round */
     }

@@ -19,8 +19,7 @@ static void limit(struct group_holds *holds, uint64_t index, uint64_t host)
 static uint64_t find_absent_host(const struct meta_group *group)
 {
     uint64_t absent = 0;
-    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
-        const struct group_host *host = &group->hosts->of[i];
+    GROUP_HOST_EACH (host, group) {
         if (host->listed && !group_host_is_here(group, host) &&
             !group_host_is_replicaless(group, host) &&
             (absent == 0 || host->word.replica_count > 0))
@@ -39,10 +38,11 @@ static uint64_t host_of(const struct meta_group *group, uint64_t replica)
 
 /* A follower acknowledges only durable entries. In a child, that includes the inherited members
  * whose hosts have yet to apply the split. */
-static void limit_to_members(const struct meta_group *group, const uint64_t *ids, uint32_t count,
-                             struct group_holds *holds)
+static void limit_to_members(const struct meta_group *group,
+                             const struct raft_membership *membership, struct group_holds *holds)
 {
-    for (uint32_t i = 0; i < count; i++) {
+    uint64_t ids[RAFT_PEERS_MAX];
+    for (uint32_t i = 0, count = raft_membership_ids(membership, ids); i < count; i++) {
         struct raft_progress_status progress;
         if (raft_progress_get(group->leader->raft, ids[i], &progress) == OK)
             limit(holds, progress.match, host_of(group, ids[i]));
@@ -55,12 +55,11 @@ static void limit_to_outsiders(const struct meta_group *group,
 {
     if (group->reconciler->copying)
         limit(holds, 0, group->peers.own_host);
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        if (!raft_membership_has(membership, group->replicas[i]->options.replica_id))
+    GROUP_REPLICA_EACH (server, group) {
+        if (!raft_membership_has(membership, server->options.replica_id))
             limit(holds, 0, group->peers.own_host);
     }
-    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
-        const struct group_host *host = &group->hosts->of[i];
+    GROUP_HOST_EACH (host, group) {
         bool has_outsider = (host->flags & HEARTBEAT_COPYING) != 0;
         for (uint32_t j = 0; j < host->word.replica_count; j++)
             has_outsider |= !raft_membership_has(membership, host->word.replicas[j].id);
@@ -103,7 +102,7 @@ bool group_lacks_drive(const struct meta_group *group)
             return true;
     }
     /* A removed replica is a source for a recovery until it is deleted. */
-    const struct group_ranges *ranges = group->range != NULL ? group->range->ranges : group->ranges;
+    const struct group_ranges *ranges = group_ranges_of(group);
     return ranges != NULL && ranges->asides.sweeper != NULL;
 }
 
@@ -115,8 +114,7 @@ static void limit_to_former_members(const struct meta_group *group, bool ancesto
         limit(holds, 0, absent);
     if (group_lacks_drive(group))
         limit(holds, 0, group->peers.own_host);
-    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
-        const struct group_host *host = &group->hosts->of[i];
+    GROUP_HOST_EACH (host, group) {
         if (host->listed && (host->flags & HEARTBEAT_LACKS_DRIVE) != 0)
             limit(holds, 0, host->id);
     }
@@ -148,8 +146,7 @@ static enum err find_at_home(struct io *io, struct meta_group *group, void *cont
     if (holds.replaced.holds.removal_index != 0)
         limit_to_former_members(group, ancestor_lags, &holds);
     if (holds.replaced.holds.removal_index != 0 || holds.replaced.holds.count > 0) {
-        limit_to_members(group, membership->voters, membership->voter_count, &holds);
-        limit_to_members(group, membership->learners, membership->learner_count, &holds);
+        limit_to_members(group, membership, &holds);
         limit_to_outsiders(group, membership, &holds);
     }
     *out_holds = holds;

@@ -22,23 +22,31 @@ bool group_host_is_replicaless(const struct meta_group *group, const struct grou
            options->host_is_replicaless(options->context, host->id);
 }
 
+struct group_host *group_host_next(const struct meta_group *group, const struct group_host *host)
+{
+    struct group_hosts *hosts = group->hosts;
+    for (uint32_t i = host == NULL ? 0 : (uint32_t)(host - hosts->of) + 1;
+         hosts != NULL && i < hosts->used; i++)
+        if (hosts->of[i].id != 0)
+            return &hosts->of[i];
+    return NULL;
+}
+
 struct group_host *group_host_find(const struct meta_group *group, uint64_t id)
 {
     group_assert_home(group);
-    struct group_hosts *hosts = group->hosts;
-    for (uint32_t i = 0; id != 0 && hosts != NULL && i < hosts->used; i++)
-        if (hosts->of[i].id == id)
-            return &hosts->of[i];
+    GROUP_HOST_EACH (host, group)
+        if (host->id == id)
+            return host;
     return NULL;
 }
 
 struct group_host *group_host_of_replica(const struct meta_group *group, uint64_t replica)
 {
-    struct group_hosts *hosts = group->hosts;
-    for (uint32_t i = 0; hosts != NULL && i < hosts->used; i++)
-        for (uint32_t j = 0; j < hosts->of[i].word.replica_count; j++)
-            if (hosts->of[i].word.replicas[j].id == replica)
-                return &hosts->of[i];
+    GROUP_HOST_EACH (host, group)
+        for (uint32_t i = 0; i < host->word.replica_count; i++)
+            if (host->word.replicas[i].id == replica)
+                return host;
     return NULL;
 }
 
@@ -47,8 +55,7 @@ static uint64_t known_leader(const struct meta_group *group, uint64_t *out_term)
 {
     uint64_t leader = 0;
     *out_term = 0;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        const struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (server->failed || server->stopping || server->driver == NULL ||
             server_leader_term_min(server) < *out_term)
             continue;
@@ -61,9 +68,8 @@ static uint64_t known_leader(const struct meta_group *group, uint64_t *out_term)
 struct group_host *group_leading_host(const struct meta_group *group)
 {
     group_assert_home(group);
-    struct group_hosts *hosts = group->hosts;
     uint64_t term = 0;
-    if (hosts == NULL)
+    if (group->hosts == NULL)
         return NULL;
     uint64_t leader = known_leader(group, &term);
     if (leader != 0 && group_replica(group, leader) != NULL)
@@ -71,8 +77,7 @@ struct group_host *group_leading_host(const struct meta_group *group)
     /* A replica that was removed hears of no further election, but its host does. */
     uint64_t term_min = leader != 0 ? term + 1 : term;
     struct group_host *found = NULL;
-    for (uint32_t i = 0; i < hosts->used; i++) {
-        struct group_host *host = &hosts->of[i];
+    GROUP_HOST_EACH (host, group) {
         if (host->word.leads && host->word.term >= term_min && group_host_is_here(group, host) &&
             (found == NULL || host->word.term > found->word.term))
             found = host;
@@ -80,13 +85,13 @@ struct group_host *group_leading_host(const struct meta_group *group)
     return found != NULL || leader == 0 ? found : group_host_of_replica(group, leader);
 }
 
-static bool knows_hosts_of(const struct meta_group *group, const uint64_t *ids, uint32_t count)
+uint32_t group_count_located(const struct meta_group *group, const uint64_t *ids, uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        if (group_replica(group, ids[i]) == NULL && group_host_of_replica(group, ids[i]) == NULL)
-            return false;
-    }
-    return true;
+    uint32_t located = 0;
+    for (uint32_t i = 0; i < count; i++)
+        located +=
+            group_replica(group, ids[i]) != NULL || group_host_of_replica(group, ids[i]) != NULL;
+    return located;
 }
 
 bool group_knows_voter_hosts(const struct meta_group *group)
@@ -95,13 +100,14 @@ bool group_knows_voter_hosts(const struct meta_group *group)
     if (server == NULL)
         return false;
     const struct raft_membership *m = raft_membership_get(server->raft, NULL);
-    return knows_hosts_of(group, m->voters, m->voter_count) &&
-           knows_hosts_of(group, m->old_voters, m->old_voter_count);
+    return group_count_located(group, m->voters, m->voter_count) == m->voter_count &&
+           group_count_located(group, m->old_voters, m->old_voter_count) == m->old_voter_count;
 }
 
-bool group_reads_remotely(const struct meta_group *group)
+struct group_host *group_online_host_of(const struct meta_group *group, uint64_t replica)
 {
-    return group->hosts != NULL;
+    struct group_host *host = group_host_of_replica(group, replica);
+    return host != NULL && group_host_is_here(group, host) ? host : NULL;
 }
 
 /* --- orders --- */

@@ -59,6 +59,12 @@ void group_hosts_follow(struct io *io, struct meta_group *group);
 /* Something that others are to know changed. */
 void group_hosts_tell(struct meta_group *group);
 
+/* The first host, or the one after `host`; NULL at the end. */
+struct group_host *group_host_next(const struct meta_group *group, const struct group_host *host);
+/* Over the other hosts, if there are any. */
+#define GROUP_HOST_EACH(name, group)                                                               \
+    for (struct group_host *name = group_host_next(group, NULL); (name) != NULL;                   \
+         (name) = group_host_next(group, name))
 /* NULL: it is not listed. */
 struct group_host *group_host_find(const struct meta_group *group, uint64_t id);
 struct group_host *group_host_of_replica(const struct meta_group *group, uint64_t replica);
@@ -67,10 +73,12 @@ struct group_host *group_leading_host(const struct meta_group *group);
 /* Said something lately. */
 bool group_host_is_here(const struct meta_group *group, const struct group_host *host);
 bool group_host_is_replicaless(const struct meta_group *group, const struct group_host *host);
+/* How many of these replicas are here, or were reported by a host. */
+uint32_t group_count_located(const struct meta_group *group, const uint64_t *ids, uint32_t count);
 /* A replica runs here, and the host of each voter in its membership is known. */
 bool group_knows_voter_hosts(const struct meta_group *group);
-/* This host serves without a replica while it has none. */
-bool group_reads_remotely(const struct meta_group *group);
+/* NULL: that host is offline, or none has reported the replica. */
+struct group_host *group_online_host_of(const struct meta_group *group, uint64_t replica);
 
 /* On the leader's host. Orders of an earlier term are void: the membership may have changed. */
 struct host_orders *group_host_orders(const struct meta_group *group, struct group_host *host);

@@ -12,9 +12,9 @@ static bool is_attached(const struct meta_group *group, const struct meta_server
 
 static void assert_replicas_valid(const struct meta_group *group)
 {
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        assert(group->replicas[i]->group == group);
-        assert(is_attached(group, group->replicas[i])); /* I700: no other one has its id */
+    GROUP_REPLICA_EACH (server, group) {
+        assert(server->group == group);
+        assert(is_attached(group, server)); /* I700: no other one has its id */
     }
     assert(is_attached(group, group->leader));
     assert(is_attached(group, atomic_load(&group->serving)));
@@ -26,8 +26,7 @@ static void assert_drives_valid(const struct reconciler *r)
 {
     assert(!r->copying);
     uint32_t open = 0;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        const struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         assert(is_attached(r->group, drive->server));
         open += drive->server != NULL;
     }

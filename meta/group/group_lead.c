@@ -33,39 +33,20 @@
 
 /* --- who serves --- */
 
-static uint32_t local_count(const struct meta_group *group, const uint64_t *ids, uint32_t count)
-{
-    uint32_t local = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        const struct meta_server *server = group_replica(group, ids[i]);
-        local += server != NULL && group_replica_runs(server);
-    }
-    return local;
-}
-
-static bool holds_quorum(const struct meta_group *group, const struct meta_server *leader)
-{
-    const struct raft_membership *membership = raft_membership_get(leader->raft, NULL);
-    uint32_t voters = membership->voter_count;
-    uint32_t old = membership->old_voter_count;
-    return local_count(group, membership->voters, voters) > voters / 2 &&
-           (old == 0 || local_count(group, membership->old_voters, old) > old / 2);
-}
-
 static bool knows_no_later_term(const struct meta_group *group, uint64_t term)
 {
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        if (group_replica_runs(group->replicas[i]) && group->replicas[i]->term > term)
+    GROUP_REPLICA_EACH (server, group)
+        if (group_replica_runs(server) && server->term > term)
             return false;
     return true;
 }
 
 static struct meta_server *find_reads_only(const struct meta_group *group)
 {
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        if (group->replicas[i]->reads_only && group_replica_runs(group->replicas[i]) &&
-            group->replicas[i]->applied == group->replicas[i]->committed)
-            return group->replicas[i];
+    GROUP_REPLICA_EACH (server, group)
+        if (server->reads_only && group_replica_runs(server) &&
+            server->applied == server->committed)
+            return server;
     return NULL;
 }
 
@@ -73,8 +54,8 @@ static void publish(struct meta_group *group)
 {
     struct meta_server *leader = group->leader;
     bool has_applied = group_replica_leads(leader) && leader->applied_term == leader->term;
-    bool serves =
-        has_applied && holds_quorum(group, leader) && knows_no_later_term(group, leader->term);
+    bool serves = has_applied && group_has_local_quorum(leader, group_replica_runs) &&
+                  knows_no_later_term(group, leader->term);
     struct meta_server *serving = group_survivor_choose(group, serves ? leader : NULL);
     atomic_store(&group->serving, serving != NULL ? serving : find_reads_only(group));
     group->forward.was_current |= has_applied;
@@ -82,8 +63,7 @@ static void publish(struct meta_group *group)
         leader->led_term = leader->term;
     atomic_store(&group->leading, group_replica_leads(leader) ? leader : NULL);
     const struct group_host *host = has_applied ? NULL : group_leading_host(group);
-    bool can_read = group_reader(group) != NULL || group_reads_remotely(group);
-    bool led = has_applied || (host != NULL && can_read);
+    bool led = has_applied || host != NULL;
     /* Hosts without a replica take no part in elections, so a new leader tells them at once. */
     if (has_applied && atomic_load(&group->leading_host) != group->peers.own_host)
         group_hosts_tell(group);
@@ -91,7 +71,8 @@ static void publish(struct meta_group *group)
                                        : host != NULL ? host->id
                                                       : 0);
     const struct meta_server *reader = group_reader(group);
-    atomic_store(&group->has_quorum, reader != NULL && holds_quorum(group, reader));
+    atomic_store(&group->has_quorum,
+                 reader != NULL && group_has_local_quorum(reader, group_replica_runs));
     atomic_store(&group->ready, led && group->session != 0);
     gauge_set(group->ready_gauge, has_applied);
     signal_wake_all(group->home, &group->changed);
@@ -116,8 +97,7 @@ static void follow(struct meta_group *group, struct meta_server *leader)
 static void choose_leader(struct meta_group *group)
 {
     struct meta_server *best = group_replica_leads(group->leader) ? group->leader : NULL;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (group_replica_leads(server) && (best == NULL || server->term > best->term))
             best = server;
     }
@@ -136,8 +116,7 @@ static enum err outlook(const struct meta_group *group)
     if (group->hosts != NULL)
         return group_hosts_hope(group) ? OK : ERR_NOT_LEADER;
     uint32_t running = 0;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        const struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (!group_replica_runs(server))
             continue;
         running++;
@@ -172,8 +151,7 @@ static void refuse_calls(struct meta_group *group)
  * state, whoever leads. */
 static void take_back_reads(struct meta_group *group)
 {
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (group_replica_leads(server))
             continue;
         LIST_EACH(struct call, call, &server->reads, node)
@@ -216,18 +194,16 @@ void group_update(struct meta_group *group)
  * leads, the time until the first one tries may pass at once. */
 void group_hurry(struct meta_group *group)
 {
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        if (group_replica_leads(group->replicas[i]))
+    GROUP_REPLICA_EACH (other, group)
+        if (group_replica_leads(other))
             return;
     for (uint32_t tick = 0; tick < 2 * RAFT_ELECTION_TICKS; tick++)
-        for (uint32_t i = 0; i < group->replica_count; i++) {
-            struct meta_server *server = group->replicas[i];
+        GROUP_REPLICA_EACH (server, group) {
             if (!group_replica_runs(server) || server->reads_only)
                 continue;
             raft_tick(server->raft);
             server_wake(server);
-            struct raft_status status = group_raft_status(server);
-            if (status.role != RAFT_FOLLOWER)
+            if (group_raft_status(server).role != RAFT_FOLLOWER)
                 return;
         }
 }
@@ -303,9 +279,8 @@ void group_expire(struct meta_group *group, uint64_t now_ns)
     expire_list(group, &group->forward.asking, now_ns, ERR_TIMEOUT);
     /* Reads that have their index wait for entries, which only a leader can send. */
     bool is_leaderless = group->hosts != NULL && !group_leads(group) && !group_hosts_hope(group);
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        expire_list(group, &group->replicas[i]->reads, is_leaderless ? UINT64_MAX : now_ns,
-                    ERR_TIMEOUT);
+    GROUP_REPLICA_EACH (server, group)
+        expire_list(group, &server->reads, is_leaderless ? UINT64_MAX : now_ns, ERR_TIMEOUT);
     expire_list(group, &group->outstanding, now_ns, ERR_OUTCOME_UNKNOWN);
     group_send_answers(group);
 }
@@ -599,22 +574,18 @@ uint64_t group_slowest(const struct meta_server *server)
     }
     uint64_t slowest = UINT64_MAX, changed = 0;
     const struct raft_membership *m = raft_membership_get(leader->raft, &changed);
-    struct raft_status status = group_raft_status(leader);
-    if (changed > status.commit_index)
+    if (changed > group_raft_status(leader).commit_index)
         return 0; /* who leads next may still need those that were in the one before */
-    const uint64_t *const parts[] = {m->voters, m->old_voters, m->learners};
-    const uint32_t counts[] = {m->voter_count, m->old_voter_count, m->learner_count};
-    for (unsigned part = 0; part < 3; part++)
-        for (uint32_t i = 0; i < counts[part]; i++) {
-            struct raft_progress_status progress;
-            /* It cannot log the deletions that would free its drive, so only a new copy helps. */
-            if (group_replica_space(group, parts[part][i]) == SPACE_FOR_NOTHING &&
-                raft_has_quorum_without(leader->raft, parts[part][i]))
-                continue;
-            if (raft_progress_get(leader->raft, parts[part][i], &progress) == OK &&
-                progress.match < slowest)
-                slowest = progress.match;
-        }
+    uint64_t ids[RAFT_PEERS_MAX];
+    for (uint32_t i = 0, count = raft_membership_ids(m, ids); i < count; i++) {
+        struct raft_progress_status progress;
+        /* It cannot log the deletions that would free its drive, so only a new copy helps. */
+        if (group_replica_space(group, ids[i]) == SPACE_FOR_NOTHING &&
+            raft_has_quorum_without(leader->raft, ids[i]))
+            continue;
+        if (raft_progress_get(leader->raft, ids[i], &progress) == OK)
+            slowest = MIN(slowest, progress.match);
+    }
     return slowest;
 }
 
@@ -667,8 +638,8 @@ void group_note_hash(struct meta_server *server, uint64_t index, uint64_t hash)
     slot->hashes[slot->count++] = hash;
     /* With three and more, wait for the third: of two nobody knows which one is right. */
     uint32_t running = 0;
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        running += group_replica_runs(group->replicas[i]);
+    GROUP_REPLICA_EACH (other, group)
+        running += group_replica_runs(other);
     if (slot->count >= (running < 3 ? running : 3))
         compare_hashes(group, slot);
 }

@@ -1,6 +1,7 @@
 /* See group_leaving.h and meta/voters.h. */
 #include "group_leaving.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "group_core.h"
@@ -75,25 +76,12 @@ bool group_host_is_excluded(const struct meta_group *group, const struct group_h
     return group_host_is_leaving(group, host->id) || group_host_is_replicaless(group, host);
 }
 
-uint32_t group_count_leaving(const struct meta_group *group)
-{
-    uint32_t hosts = 1;
-    uint32_t leaving = group_host_is_excluded(group, NULL);
-    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
-        const struct group_host *host = &group->hosts->of[i];
-        hosts += host->id != 0;
-        leaving += host->id != 0 && group_host_is_excluded(group, host);
-    }
-    /* The only remaining host may have joined too recently to be known here. */
-    return leaving < hosts ? leaving : hosts - 1;
-}
-
 uint32_t meta_group_eligible_hosts(const struct meta_group *group)
 {
-    uint32_t hosts = 1;
-    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++)
-        hosts += group->hosts->of[i].id != 0;
-    return hosts - group_count_leaving(group);
+    uint32_t eligible = !group_host_is_excluded(group, NULL);
+    GROUP_HOST_EACH (host, group)
+        eligible += !group_host_is_excluded(group, host);
+    return MAX(eligible, 1u); /* the only remaining host may have joined too recently to be known */
 }
 
 /* With two hosts only one has voters. Unless that is the same host for all groups, the loss of
@@ -114,7 +102,6 @@ static bool yields_to_root(const struct meta_group *group, const struct plan_vie
 
 void group_mark_leaving(const struct meta_group *group, struct plan_view *view)
 {
-    view->hosts_leaving = group_count_leaving(group);
     /* The only host has nobody to leave its replicas to. */
     for (uint32_t i = 0; view->hosts > 1 && i < view->replica_count; i++) {
         struct plan_replica *replica = &view->replicas[i];
@@ -132,12 +119,10 @@ void group_mark_leaving(const struct meta_group *group, struct plan_view *view)
 bool group_hears_all_hosts(const struct meta_group *group)
 {
     uint32_t hosts = 1;
-    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
-        const struct group_host *host = &group->hosts->of[i];
-        if (host->id != 0 && !group_host_is_here(group, host) &&
-            !group_host_is_leaving(group, host->id))
+    GROUP_HOST_EACH (host, group) {
+        if (!group_host_is_here(group, host) && !group_host_is_leaving(group, host->id))
             return false;
-        hosts += host->id != 0;
+        hosts++;
     }
     return hosts >= group->reconciler->options.hosts_min;
 }
@@ -158,9 +143,7 @@ void meta_group_yield_leadership(struct meta_group *group, const char *why)
     const struct raft_membership *membership = group_settled_membership(group);
     for (uint32_t i = 0; membership != NULL && i < membership->voter_count; i++) {
         uint64_t voter = membership->voters[group->leader->successor++ % membership->voter_count];
-        const struct group_host *host = group_host_of_replica(group, voter);
-        if (host != NULL && group_host_is_here(group, host) &&
-            group_keeps_up(group->leader, voter)) {
+        if (group_online_host_of(group, voter) != NULL && group_keeps_up(group->leader, voter)) {
             group_transfer_leadership(group, voter, why);
             return;
         }

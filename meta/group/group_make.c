@@ -54,8 +54,8 @@ bool group_drive_takes_replica(struct io *io, const struct reconciler *r,
 bool group_offers_room(struct io *io, const struct reconciler *r)
 {
     bool has_room = false;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        has_room |= group_drive_takes_replica(io, r, r->drives[i]);
+    GROUP_DRIVE_EACH (drive, r)
+        has_room |= group_drive_takes_replica(io, r, drive);
     return has_room && io_now_ns(io) >= r->declines_until_ns &&
            !group_split_awaits_parent(io, r->group);
 }
@@ -94,8 +94,7 @@ static struct meta_server *choose_source(const struct meta_group *group)
     struct meta_server *source = group->leader;
     const struct raft_membership *membership = raft_membership_get(group->leader->raft, NULL);
     struct raft_status leader = group_raft_status(group->leader);
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         /* The copy must catch up from the leader's log, which is short if the leader is new. */
         if (server != group->leader && !server->failed &&
             server->applied >= leader.compacted_index &&
@@ -209,7 +208,7 @@ void group_make_replica(struct io *io, struct reconciler *r, struct group_drive 
 {
     note_try(io, drive);
     if (group_reader(r->group) == NULL)
-        r->group->forward.replica_is_new = group_reads_remotely(r->group);
+        r->group->forward.replica_is_new = r->group->hosts != NULL;
     bool has_source_failed = false;
     enum err err = group_use_copy(io, r, drive, make_from_copy, &has_source_failed);
     drive->broken = err != OK;

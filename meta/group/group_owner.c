@@ -47,13 +47,12 @@ static void compare_at_rest(struct meta_server *leader)
     if (index != leader->tick_index || index == leader->compared_index ||
         index % SERVER_HASH_EVERY == 0)
         return;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        if (group_replica_runs(group->replicas[i]) && group->replicas[i]->applied != index)
+    GROUP_REPLICA_EACH (other, group) {
+        if (group_replica_runs(other) && other->applied != index)
             return;
     }
     leader->compared_index = index;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (group_replica_runs(server))
             group_note_hash(server, index, server->position.hash);
     }

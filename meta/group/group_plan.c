@@ -119,7 +119,7 @@ struct plan_step plan_next(const struct plan_view *view)
 
 struct plan_step plan_let_go(const struct plan_view *view)
 {
-    if (view->membership.voter_count != 1 || view->membership.old_voter_count > 0)
+    if (!raft_membership_has_sole_voter(&view->membership))
         return (struct plan_step){0};
     struct plan_choice choice = plan_choose_survivors(view);
     if (choice.why == NULL)

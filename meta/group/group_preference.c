@@ -23,9 +23,9 @@ bool group_prefers_other(struct io *io, const struct reconciler *r, const struct
 /* Whether a preferred drive has a replica that can take over from one on an ordinary drive. */
 static bool has_successor(const struct reconciler *r, bool spans_hosts)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        const struct meta_server *server = r->drives[i]->server;
-        if (!is_preferred(r->drives[i]) || server == NULL || server->failed)
+    GROUP_DRIVE_EACH (drive, r) {
+        const struct meta_server *server = drive->server;
+        if (!is_preferred(drive) || server == NULL || server->failed)
             continue;
         if (spans_hosts ||
             !raft_membership_is_voter(raft_membership_get(r->group->leader->raft, NULL),
@@ -46,17 +46,15 @@ static bool is_overdue(struct io *io, const struct reconciler *r, const struct g
 void group_mark_displaced(struct io *io, struct reconciler *r)
 {
     bool has_preferred = false;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        has_preferred |= is_preferred(r->drives[i]);
+    GROUP_DRIVE_EACH (other, r)
+        has_preferred |= is_preferred(other);
     bool spans_hosts = has_preferred && meta_group_eligible_hosts(r->group) >= 3;
     /* Of two hosts, the one that does not lead has only a learner, which delays no commit. */
     bool moves = has_preferred && (spans_hosts || group_leads(r->group));
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r)
         drive->displaced = drive->rank == DRIVE_RANK_RETIRING || is_overdue(io, r, drive) ||
                            (drive->rank == DRIVE_RANK_ORDINARY && moves &&
                             (group_prefers_other(io, r, drive) || has_successor(r, spans_hosts)));
-    }
 }
 
 /* Commits are fast only if the preferred drives are a majority, so two of them mean three voters.
@@ -65,9 +63,9 @@ uint32_t group_voting_drives(const struct reconciler *r)
 {
     uint32_t drives = 0;
     uint32_t preferred = 0;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        drives += r->drives[i]->listed && r->drives[i]->rank != DRIVE_RANK_RETIRING;
-        preferred += r->drives[i]->listed && r->drives[i]->rank == DRIVE_RANK_PREFERRED;
+    GROUP_DRIVE_EACH (drive, r) {
+        drives += drive->listed && drive->rank != DRIVE_RANK_RETIRING;
+        preferred += drive->listed && drive->rank == DRIVE_RANK_PREFERRED;
     }
     return preferred == 2 && drives > 3 ? 3 : drives;
 }

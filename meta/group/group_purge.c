@@ -9,8 +9,8 @@ static enum err request(struct io *io, struct meta_group *group, void *context)
 {
     (void)io;
     (void)context;
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        server_purge_request(group->replicas[i]);
+    GROUP_REPLICA_EACH (server, group)
+        server_purge_request(server);
     return OK;
 }
 
@@ -22,8 +22,8 @@ enum err meta_purge_request(struct io *io, struct meta_group *root)
 static enum err add_state(struct io *io, struct meta_group *group, void *context)
 {
     enum purge_state *state = context;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        enum purge_state own = server_purge_state(io, group->replicas[i]);
+    GROUP_REPLICA_EACH (server, group) {
+        enum purge_state own = server_purge_state(io, server);
         *state = MAX(*state, own);
     }
     return OK;

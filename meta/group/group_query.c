@@ -75,8 +75,7 @@ void group_query_watch_replica(struct meta_server *server, uint64_t now_ns)
 {
     struct meta_group *group = server->group;
     struct group_forward *forward = &group->forward;
-    if (!group_reads_remotely(group) || group_leading_host(group) == NULL ||
-        list_empty(&server->reads))
+    if (group_leading_host(group) == NULL || list_empty(&server->reads))
         return;
     if (server->applied >= forward->awaited_index) {
         struct call *first = CONTAINER_OF(list_first(&server->reads), struct call, node);

@@ -37,8 +37,7 @@ static void remove_drive(struct reconciler *r, uint32_t at)
 /* The replicas of drives that are gone take no part any more. */
 static void fail_lost(struct reconciler *r)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         if (drive->server == NULL || drive->server->failed)
             continue;
         if (drive->listed && drive->usable && !drive->reopened)
@@ -106,8 +105,7 @@ static bool awaits_siblings(const struct meta_group *group)
 
 static void open_found(struct io *io, struct reconciler *r)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         /* I451: as after a restart, the log is read from the device, not from the page cache. */
         if (drive->reopened && drive->server == NULL && !drive->busy) {
             drive->reopened = false;
@@ -138,8 +136,7 @@ static void note_returning(struct io *io, struct reconciler *r)
     /* A range can be called before its parent has handed the first replica over. */
     r->group->returning = range != NULL && r->group->hosts == NULL && !r->stopping &&
                           r->group->replica_count == 0 && io_now_ns(io) < range->young_until_ns;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        const struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         bool has_just_stopped = drive->server != NULL && drive->server->passing;
         r->group->returning |= (drive->returns || has_just_stopped) && drive->usable;
     }
@@ -176,12 +173,13 @@ static void look(struct io *io, const struct reconciler *r,
                               .leader = leader->options.replica_id,
                               .hosts = 1,
                               .own_host = r->group->peers.own_host};
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        look_at_drive(io, r, r->drives[i], out);
+    GROUP_DRIVE_EACH (drive, r)
+        look_at_drive(io, r, drive, out);
     out->drives = group_voting_drives(r);
     if (out->drives_able > out->drives && out->drives > 0)
         out->drives_able = out->drives;
     group_look_at_hosts(r->group, out);
+    out->hosts_leaving = out->hosts - meta_group_eligible_hosts(r->group);
     if (out->hosts < r->options.hosts_min)
         out->hosts = r->options.hosts_min;
     group_mark_leaving(r->group, out);
@@ -193,8 +191,7 @@ static void look(struct io *io, const struct reconciler *r,
 
 static void note_joined(struct reconciler *r, const struct raft_membership *membership)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         if (drive->server != NULL &&
             raft_membership_has(membership, drive->server->options.replica_id))
             drive->joins = false;
@@ -260,8 +257,7 @@ static void change(struct reconciler *r, const struct plan_step *step)
 
 static void make(struct io *io, struct reconciler *r)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         if (!group_drive_takes_replica(io, r, drive) || io_now_ns(io) < drive->absent_until_ns ||
             group_prefers_other(io, r, drive))
             continue;
@@ -303,8 +299,8 @@ static void carry_out(struct io *io, struct reconciler *r, const struct plan_ste
  * leave the range with a single copy until it is rebuilt. */
 static bool awaits_new_learner(struct io *io, const struct reconciler *r)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (!r->drives[i]->listed || !r->drives[i]->usable || r->drives[i]->hangs)
+    GROUP_DRIVE_EACH (drive, r) {
+        if (!drive->listed || !drive->usable || drive->hangs)
             return false;
     }
     return group_split_awaits_members(io, r->group);
@@ -358,8 +354,7 @@ static bool is_still_full(struct io *io, const struct group_drive *drive)
 /* A full drive takes no copy, and its former replica may hold the space that it lacks. */
 static void tidy_full_drives(struct io *io, struct reconciler *r)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         if (!drive->full || !drive->usable || drive->hangs ||
             !(drive->broken || drive->leftovers) ||
             !group_does_without_closed(io, r->group, drive) || !is_still_full(io, drive))
@@ -374,9 +369,9 @@ static void tidy_up(struct io *io, struct reconciler *r)
 {
     if (r->group->hosts == NULL)
         r->group->retain_from = UINT64_MAX;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        tidy_drive(io, r, r->drives[i]);
-    for (uint32_t i = 0; group_reads_remotely(r->group) && i < r->drive_count; i++)
+    GROUP_DRIVE_EACH (drive, r)
+        tidy_drive(io, r, drive);
+    for (uint32_t i = 0; r->group->hosts != NULL && i < r->drive_count; i++)
         group_mark_spared(io, r, r->drives[i], r->group->replica_count == 0);
 }
 
@@ -412,8 +407,7 @@ static bool follow_leader(struct io *io, struct reconciler *r)
     uint32_t full = 0;
     if (host == NULL)
         return false;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        const struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         running += drive->server != NULL && !drive->server->failed;
         full += drive->server != NULL && !drive->server->failed && group_drive_sheds(drive);
         coming += drive->listed && drive->usable && (drive->returns || drive->busy);

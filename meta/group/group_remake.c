@@ -53,11 +53,6 @@ static bool does_without(const struct meta_server *leader, const struct raft_mem
     return m->voter_count >= 3 && healthy > m->voter_count / 2;
 }
 
-static bool has_sole_voter(const struct raft_membership *m)
-{
-    return m->voter_count == 1 && m->old_voter_count == 0;
-}
-
 /* On the leader: may `replica` be given up or, if it is 0, may a closed one be deleted? A new copy
  * in its place can have `bytes_max`. ERR_PRECONDITION: not yet. */
 static enum err check_remake(const struct meta_group *group, uint64_t replica, uint64_t bytes_max)
@@ -68,12 +63,13 @@ static enum err check_remake(const struct meta_group *group, uint64_t replica, u
     const struct raft_membership *m = raft_membership_get(leader->raft, NULL);
     bool fits = kv_disk_bytes(leader->kv) + kv_unflushed_bytes(leader->kv) <= bytes_max;
     /* A sole voter settles nothing while it waits for a learner. */
-    if (group_settled_membership(group) == NULL && (replica == 0 || !has_sole_voter(m)))
+    if (group_settled_membership(group) == NULL &&
+        (replica == 0 || !raft_membership_has_sole_voter(m)))
         return ERR_NOT_LEADER;
     bool agrees =
         fits && (!raft_membership_is_voter(m, replica) || does_without(leader, m, replica));
     /* The files of a sole voter's former learner are the only other copy. */
-    if (replica == 0 && !has_sole_voter(m))
+    if (replica == 0 && !raft_membership_has_sole_voter(m))
         agrees = does_without(leader, m, 0);
     return agrees ? OK : ERR_PRECONDITION;
 }
@@ -121,8 +117,7 @@ static struct meta_server *find_stuck(const struct meta_group *group, enum repli
 {
     struct meta_server *stuck = NULL;
     *out_space = SPACE_FOR_ALL;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (!group_replica_runs(server) || server->reads_only || server->role == RAFT_LEADER)
             continue;
         enum replica_space space = group_replica_space(group, server->options.replica_id);

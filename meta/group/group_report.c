@@ -64,8 +64,7 @@ static bool has_moved_votes(const struct meta_group *group, const struct host_li
 static void list_replica_hosts(const struct meta_group *group, struct group_report *report)
 {
     report->hosts[report->host_count++] = group->peers.own_host;
-    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
-        const struct group_host *host = &group->hosts->of[i];
+    GROUP_HOST_EACH (host, group) {
         if (host->word.replica_count > 0 && group_host_is_here(group, host) &&
             report->host_count < REPORT_HOSTS_MAX)
             report->hosts[report->host_count++] = host->id;

@@ -27,8 +27,7 @@ enum { TAKEOVER_DOUBLINGS_MAX = 6 };
 struct slow_replica group_find_slow_replica(const struct meta_group *group)
 {
     struct slow_replica slow = {""};
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        const struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (server->failed || !server->log_speed.slowness.holds || group_drive_hangs(server))
             continue;
         size_t bytes = strlen(server->directory) + 1;

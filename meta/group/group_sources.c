@@ -59,10 +59,9 @@ uint32_t group_list_other_hosts(const struct meta_group *root, uint64_t out_host
 /* Until then its bounds may be old, and a child that it has split off may be missing. */
 static bool has_replayed(const struct meta_group *group)
 {
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        const struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         const struct raft_membership *membership = raft_membership_get(server->raft, NULL);
-        bool is_alone = membership->voter_count == 1 && membership->old_voter_count == 0 &&
+        bool is_alone = raft_membership_has_sole_voter(membership) &&
                         membership->voters[0] == server->options.replica_id;
         uint64_t due = is_alone ? group_source_last(server).index : server->committed;
         if (!server->failed &&
@@ -152,8 +151,7 @@ struct source_list {
 static enum err add_replicas(struct io *io, struct meta_group *group, void *context)
 {
     struct source_list *found = context;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (!server->failed && describe(io, server, &found->of[found->count]))
             ARRAY_RESIZE(found->of, ++found->count + 1);
     }
@@ -209,8 +207,7 @@ enum err group_source_verify_store(struct io *io, struct lane *lane, struct kv *
 
 static bool is_closing(const struct reconciler *r)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        const struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         if (drive->server != NULL ? drive->server->failed : drive->broken && drive->busy)
             return !r->stopping;
     }

@@ -28,9 +28,9 @@ bool group_replica_has_space(const struct meta_server *server)
 /* What an online host has reported about its replica; NULL. */
 static const struct host_replica *find_reported(const struct meta_group *group, uint64_t replica)
 {
-    const struct group_host *host = group_host_of_replica(group, replica);
+    const struct group_host *host = group_online_host_of(group, replica);
     for (uint32_t i = 0; host != NULL && i < host->word.replica_count; i++) {
-        if (host->word.replicas[i].id == replica && group_host_is_here(group, host))
+        if (host->word.replicas[i].id == replica)
             return &host->word.replicas[i];
     }
     return NULL;
@@ -82,7 +82,7 @@ static bool are_too_full(const struct meta_server *leader, const uint64_t *ids, 
 static bool quorum_lacks(const struct meta_server *leader, enum replica_space wanted)
 {
     const struct raft_membership *m = raft_membership_get(leader->raft, NULL);
-    if (m->voter_count == 1 && m->old_voter_count == 0) /* it waits for all its learners */
+    if (raft_membership_has_sole_voter(m)) /* it waits for all its learners */
         return are_too_full(leader, m->learners, m->learner_count, m->learner_count, wanted);
     return are_too_full(leader, m->voters, m->voter_count, m->voter_count / 2 + 1, wanted) ||
            are_too_full(leader, m->old_voters, m->old_voter_count, m->old_voter_count / 2 + 1,
@@ -217,12 +217,8 @@ enum err group_refuse_for_space(struct meta_group *group, struct slice command)
 
 bool group_replica_is_full(const struct meta_group *group, const struct meta_server *server)
 {
-    const struct reconciler *r = group->reconciler;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (r->drives[i]->server == server && group_drive_sheds(r->drives[i]))
-            return true;
-    }
-    return !group_replica_has_space(server);
+    const struct group_drive *drive = group_drive_of(group->reconciler, server->options.replica_id);
+    return (drive != NULL && group_drive_sheds(drive)) || !group_replica_has_space(server);
 }
 
 bool group_is_remote_with_space(const struct meta_server *leader, uint64_t voter)
@@ -263,14 +259,8 @@ static bool is_full(const struct meta_group *group, uint64_t replica)
     const struct meta_server *server = group_replica(group, replica);
     if (server != NULL)
         return !server->failed && (server->lacks_space || !group_replica_has_space(server));
-    const struct group_host *host = group_host_of_replica(group, replica);
-    if (host == NULL || !group_host_is_here(group, host))
-        return false;
-    for (uint32_t i = 0; i < host->word.replica_count; i++) {
-        if (host->word.replicas[i].id == replica)
-            return host->word.replicas[i].full;
-    }
-    return false;
+    const struct host_replica *reported = find_reported(group, replica);
+    return reported != NULL && reported->full;
 }
 
 /* A replica cannot pass a Split without space for the child, and so could apply no deletions. */

@@ -20,15 +20,6 @@
 
 /* --- the parent's leader --- */
 
-static bool has_same_voters(const struct raft_membership *a, const struct raft_membership *b)
-{
-    for (uint32_t i = 0; i < a->voter_count; i++) {
-        if (!raft_membership_is_voter(b, a->voters[i]))
-            return false;
-    }
-    return a->voter_count == b->voter_count;
-}
-
 /* The split cannot end, because the child has not served for as long as a voter may be offline. */
 static bool is_child_down(const struct meta_group *group)
 {
@@ -78,7 +69,7 @@ bool group_split_forbids(const struct meta_group *group, const struct plan_view 
         return false;
     case PLAN_CHANGE:
         return is_child_down(group) ? drops_working_member(view, &step->target)
-                                    : !has_same_voters(membership, &step->target);
+                                    : !raft_membership_same_voters(membership, &step->target);
     case PLAN_DELETE:
         return raft_membership_is_voter(membership, step->replica);
     }
@@ -123,8 +114,7 @@ static enum err move_in(struct io *io, const struct group_drive *drive, const ch
 
 static struct group_drive *find_usable_drive(const struct reconciler *r, const char *directory)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         if (drive->listed && drive->usable && strcmp(drive->directory, directory) == 0)
             return drive;
     }
@@ -205,22 +195,13 @@ enum err group_split_adopt(struct io *io, struct meta_server *parent, uint64_t c
 
 /* --- the first moments of a child --- */
 
-static uint32_t count_located(const struct meta_group *group, const uint64_t *ids, uint32_t count)
-{
-    uint32_t located = 0;
-    for (uint32_t i = 0; i < count; i++)
-        located +=
-            group_replica(group, ids[i]) != NULL || group_host_of_replica(group, ids[i]) != NULL;
-    return located;
-}
-
 bool group_split_awaits_members(struct io *io, const struct meta_group *group)
 {
     if (group->range == NULL || io_now_ns(io) >= group->range->young_until_ns)
         return false;
     const struct raft_membership *m = raft_membership_get(group->leader->raft, NULL);
-    return count_located(group, m->voters, m->voter_count) < m->voter_count ||
-           count_located(group, m->learners, m->learner_count) < m->learner_count;
+    return group_count_located(group, m->voters, m->voter_count) < m->voter_count ||
+           group_count_located(group, m->learners, m->learner_count) < m->learner_count;
 }
 
 /* The keys of the child are unavailable until it has a leader, so one replica does not wait for an
@@ -232,7 +213,7 @@ static void campaign(struct range_group *range)
     if (!range->campaigns || server == NULL)
         return;
     const struct raft_membership *m = raft_membership_get(server->raft, NULL);
-    if (2 * count_located(group, m->voters, m->voter_count) <= m->voter_count)
+    if (2 * group_count_located(group, m->voters, m->voter_count) <= m->voter_count)
         return;
     range->campaigns = false;
     if (raft_leader(server->raft) == 0)
@@ -257,8 +238,8 @@ static bool may_create_voter(const struct meta_group *group)
     const struct reconciler *r = group->reconciler;
     if (group->hosts == NULL || group->replica_count > 0)
         return false;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (r->drives[i]->broken && !r->drives[i]->unknown)
+    GROUP_DRIVE_EACH (drive, r) {
+        if (drive->broken && !drive->unknown)
             return false; /* it was created, and has failed */
     }
     const struct meta_voter_set *voters = &group->hosts->voters.current;

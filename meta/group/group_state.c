@@ -34,11 +34,9 @@ bool group_replica_runs(const struct meta_server *server)
 bool group_drive_hangs(const struct meta_server *server)
 {
     const struct reconciler *r = server->group->reconciler;
-    for (uint32_t i = 0; r != NULL && i < r->drive_count; i++) {
-        if (r->drives[i]->server == server)
-            return r->drives[i]->hangs;
-    }
-    return false;
+    const struct group_drive *drive =
+        r == NULL ? NULL : group_drive_of(r, server->options.replica_id);
+    return drive != NULL && drive->hangs;
 }
 
 bool group_replica_hangs(const struct meta_server *server)
@@ -46,6 +44,18 @@ bool group_replica_hangs(const struct meta_server *server)
     return group_drive_hangs(server) ||
            (server_log_delay_ns(server, io_now_ns(server->home)) >= HANGS_NS &&
             !meta_log_is_starved(server->log));
+}
+
+bool group_has_local_quorum(const struct meta_server *server,
+                            bool (*counts)(const struct meta_server *server))
+{
+    uint64_t ids[GROUP_REPLICAS_MAX];
+    uint32_t count = 0;
+    GROUP_REPLICA_EACH (other, server->group) {
+        if (counts(other))
+            ids[count++] = other->options.replica_id;
+    }
+    return raft_membership_quorum(raft_membership_get(server->raft, NULL), ids, count);
 }
 
 bool group_replica_leads(const struct meta_server *server)
@@ -75,16 +85,15 @@ bool meta_group_is_served(const struct meta_group *group)
 struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id)
 {
     group_assert_home(group);
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        if (group->replicas[i]->options.replica_id == replica_id)
-            return group->replicas[i];
+    GROUP_REPLICA_EACH (server, group)
+        if (server->options.replica_id == replica_id)
+            return server;
     return NULL;
 }
 
 struct group_drive *group_drive_of(const struct reconciler *r, uint64_t replica_id)
 {
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         if (drive->server != NULL && drive->server->options.replica_id == replica_id)
             return drive;
     }
@@ -95,8 +104,7 @@ struct meta_server *group_reader(const struct meta_group *group)
 {
     group_assert_home(group);
     struct meta_server *best = NULL;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (group_replica_runs(server) && !server->reads_only &&
             (best == NULL || server->applied > best->applied))
             best = server;

@@ -90,10 +90,9 @@ void group_survey_deinit(struct group_survey *survey)
 
 /* --- judging --- */
 
-static bool goes_further(const struct meta_offline_log *a, const struct meta_offline_log *b)
+static struct meta_position end_of(const struct survey_replica *replica)
 {
-    return a->last_term > b->last_term ||
-           (a->last_term == b->last_term && a->last_index > b->last_index);
+    return (struct meta_position){replica->log.found.last_term, replica->log.found.last_index};
 }
 
 static uint32_t whole_of(const struct group_survey *survey, const uint64_t *ids, uint32_t count)
@@ -120,7 +119,7 @@ void group_survey_judge(struct group_survey *survey)
         const struct survey_replica *replica = &survey->replicas[i];
         if (replica->whole &&
             (survey->best == survey->count ||
-             goes_further(&replica->log.found, &survey->replicas[survey->best].log.found)))
+             meta_position_before(end_of(&survey->replicas[survey->best]), end_of(replica))))
             survey->best = i;
     }
     if (survey->best == survey->count)
@@ -142,8 +141,7 @@ void group_survey_judge(struct group_survey *survey)
         !joint && m->voter_count == 1 && whole_of(survey, m->learners, m->learner_count) > 0;
     if (survey->committed == NULL)
         return;
-    const struct meta_offline_log *log = &survey->replicas[survey->best].log.found;
-    struct meta_position last = {.term = log->last_term, .index = log->last_index};
+    struct meta_position last = end_of(&survey->replicas[survey->best]);
     survey->complete = !meta_position_before(last, *survey->committed); /* Raft §5.4.1 */
     survey->standby = false;
 }

@@ -40,8 +40,8 @@ static bool may_be_hung(const struct meta_server *server)
 
 static bool any_may_be_hung(const struct meta_group *group)
 {
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        if (group_replica_runs(group->replicas[i]) && may_be_hung(group->replicas[i]))
+    GROUP_REPLICA_EACH (server, group) {
+        if (group_replica_runs(server) && may_be_hung(server))
             return true;
     }
     return false;
@@ -69,29 +69,12 @@ static bool note_commit(const struct meta_server *server)
 
 /* --- the outage --- */
 
-static bool has_majority(const struct meta_group *group, const uint64_t *voters, uint32_t count)
-{
-    uint32_t working = 0;
-    for (uint32_t i = 0; i < count; i++)
-        working += works(group_replica(group, voters[i]));
-    return count == 0 || working > count / 2;
-}
-
-/* By the membership of any current replica, since a change may be under way. */
-static bool has_quorum_for(const struct meta_server *server)
-{
-    const struct raft_membership *m = raft_membership_get(server->raft, NULL);
-    return has_majority(server->group, m->voters, m->voter_count) &&
-           has_majority(server->group, m->old_voters, m->old_voter_count);
-}
-
 /* A drive that was fenced for hanging still keeps its replica from closing. Any other replica
  * closes within moments. */
 static bool has_hanging_drive(const struct reconciler *r)
 {
     bool has_hung = r->group->survivor.outage == META_OUTAGE_HANGING;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        const struct group_drive *drive = r->drives[i];
+    GROUP_DRIVE_EACH (drive, r) {
         bool is_overdue = io_now_ns(r->group->home) - drive->busy_ns >= CLOSES_NS;
         if ((drive->busy && (has_hung || is_overdue)) || (drive->listed && drive->hangs) ||
             (drive->server != NULL && group_replica_hangs(drive->server)))
@@ -115,11 +98,11 @@ static enum meta_outage assess(struct meta_group *group)
     if (!group->survivor.sees_commits)
         return META_OUTAGE_UNKNOWN;
     bool has_survivor = false;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        const struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (!works(server) || !is_current(server))
             continue;
-        if (has_quorum_for(server))
+        /* By the membership of any current replica, since a change may be under way. */
+        if (group_has_local_quorum(server, works))
             return META_OUTAGE_NONE;
         has_survivor = true;
     }
@@ -178,8 +161,7 @@ static struct meta_server *find_survivor(struct meta_group *group)
 {
     struct meta_position committed = group->survivor.committed;
     struct meta_server *found = NULL;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (!group_replica_runs(server) || may_be_hung(server) || !is_current(server))
             continue;
         if (raft_learn_commit(server->raft, committed.index))
@@ -199,9 +181,9 @@ struct meta_server *group_survivor_choose(struct meta_group *group, struct meta_
         survivor->sees_commits = true;
         survivor->former_child = state_bounds(leader->state)->range.next_group;
     }
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        if (!group->replicas[i]->reads_only)
-            (void)note_commit(group->replicas[i]); /* the choice follows either way */
+    GROUP_REPLICA_EACH (server, group) {
+        if (!server->reads_only)
+            (void)note_commit(server); /* the choice follows either way */
     }
     set_outage(group, assess(group));
     bool is_behind = leader != NULL && leader->applied < survivor->shown_index;
@@ -246,8 +228,8 @@ bool group_survivor_saw_split(const struct meta_group *parent, uint64_t child)
 static bool refuses_writes(const struct meta_group *group)
 {
     const struct reconciler *r = group->reconciler;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (r->drives[i]->is_back)
+    GROUP_DRIVE_EACH (drive, r) {
+        if (drive->is_back)
             return false;
     }
     return group->survivor.outage >= META_OUTAGE_CURRENT;
@@ -278,8 +260,8 @@ void group_survivor_answer(struct meta_group *group)
     bool refuses = refuses_writes(group);
     answer_calls(group, &group->inbox, refuses);
     answer_calls(group, &group->waiting, refuses);
-    for (uint32_t i = 0; i < group->replica_count; i++)
-        answer_calls(group, &group->replicas[i]->reads, refuses);
+    GROUP_REPLICA_EACH (server, group)
+        answer_calls(group, &server->reads, refuses);
     while (refuses && !list_empty(&group->outstanding)) {
         struct call *call = CONTAINER_OF(list_first(&group->outstanding), struct call, node);
         group_take_out(group, proposal_of(call));
@@ -304,9 +286,9 @@ void group_survivor_keep_drives(const struct meta_group *root)
     if (kept == NULL)
         return;
     kept->drive_count = 0;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (works(r->drives[i]->server))
-            memcpy(kept->drives[kept->drive_count++], r->drives[i]->drive, sizeof kept->drives[0]);
+    GROUP_DRIVE_EACH (drive, r) {
+        if (works(drive->server))
+            memcpy(kept->drives[kept->drive_count++], drive->drive, sizeof kept->drives[0]);
     }
 }
 

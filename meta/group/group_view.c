@@ -95,21 +95,16 @@ static bool is_known(const struct plan_view *view, uint64_t id)
     return false;
 }
 
-static bool may_hide_replica(const struct meta_group *group, const struct group_host *host)
-{
-    return host->id != 0 && host->heard_ns == 0 && !group_host_is_replicaless(group, host);
-}
-
 /* Members that nobody spoke of are on hosts that did not speak yet. */
-static void add_unheard(const struct meta_group *group, const uint64_t *ids, uint32_t count,
-                        uint32_t *at, struct plan_view *view)
+static void add_unheard(const struct meta_group *group, struct plan_view *view)
 {
-    struct group_hosts *hosts = group->hosts;
-    for (uint32_t i = 0; i < count; i++) {
-        while (*at < hosts->used && !may_hide_replica(group, &hosts->of[*at]))
-            (*at)++;
-        if (*at < hosts->used && !is_known(view, ids[i]))
-            add_replica(group, &hosts->of[(*at)++], &(struct host_replica){.id = ids[i]}, view);
+    uint64_t ids[RAFT_PEERS_MAX];
+    uint32_t count = raft_membership_ids(&view->membership, ids), at = 0;
+    GROUP_HOST_EACH (host, group) {
+        while (at < count && is_known(view, ids[at]))
+            at++;
+        if (at < count && host->heard_ns == 0 && !group_host_is_replicaless(group, host))
+            add_replica(group, host, &(struct host_replica){.id = ids[at++]}, view);
     }
 }
 
@@ -137,22 +132,15 @@ static void add_spare(const struct meta_group *group, struct group_host *host,
 
 void group_look_at_hosts(const struct meta_group *group, struct plan_view *view)
 {
-    struct group_hosts *hosts = group->hosts;
-    const struct raft_membership *m = &view->membership;
-    uint32_t unheard = 0;
-    if (hosts == NULL)
+    if (group->hosts == NULL)
         return;
-    for (uint32_t i = 0; i < hosts->used; i++) {
-        struct group_host *host = &hosts->of[i];
-        if (host->id == 0)
-            continue;
+    GROUP_HOST_EACH (host, group) {
         view->hosts++;
         for (uint32_t j = 0; j < host->word.replica_count; j++)
             add_replica(group, host, &host->word.replicas[j], view);
         add_spare(group, host, view);
     }
-    add_unheard(group, m->voters, m->voter_count, &unheard, view);
-    add_unheard(group, m->learners, m->learner_count, &unheard, view);
+    add_unheard(group, view);
     for (uint32_t i = 0; i < view->replica_count; i++)
         locate(group, view->replicas[i].host, view->replicas[i].domains);
 }
@@ -178,10 +166,9 @@ void group_invite_hosts(struct meta_group *group, const struct plan_view *view)
 {
     struct plan_invitations chosen = plan_invite(view);
     bool changed = false;
-    for (uint32_t i = 0; group->hosts != NULL && i < group->hosts->used; i++) {
-        struct group_host *host = &group->hosts->of[i];
+    GROUP_HOST_EACH (host, group) {
         struct host_orders *orders = group_host_orders(group, host);
-        if (host->id == 0 || orders->invited == is_invited(group, view, &chosen, host))
+        if (orders->invited == is_invited(group, view, &chosen, host))
             continue;
         orders->invited = !orders->invited;
         orders->sent = false;

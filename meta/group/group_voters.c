@@ -23,8 +23,7 @@ static const struct raft_membership *newest_membership(const struct meta_group *
 {
     const struct raft_membership *newest = NULL;
     uint64_t newest_index = 0;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        const struct meta_server *server = group->replicas[i];
+    GROUP_REPLICA_EACH (server, group) {
         if (server->failed || server->raft == NULL)
             continue;
         uint64_t index = 0;
@@ -134,7 +133,7 @@ bool meta_group_is_spared(const struct meta_group *group)
 {
     const struct group_host *leader = group_leading_host(group);
     const struct reconciler *r = group->reconciler;
-    if (leader == NULL || !group_reads_remotely(group) || group_reader(group) != NULL || r->copying)
+    if (leader == NULL || group_reader(group) != NULL || r->copying)
         return false;
     return r->options.replicaless ||
            (leader->flags & (HEARTBEAT_LISTED | HEARTBEAT_INVITED)) == HEARTBEAT_LISTED;
@@ -212,6 +211,11 @@ static bool has_voter_on(const struct meta_voter_set *voters, uint64_t host)
     return false;
 }
 
+bool group_voters_name(const struct meta_voters *voters, uint64_t host)
+{
+    return has_voter_on(&voters->current, host) || has_voter_on(&voters->former, host);
+}
+
 /* The voters may be out of date, so the host must also have said since the last leader that it has
  * no replica, or else lack the role to keep one (I133). */
 static bool may_have_replica(const struct meta_group *group, uint64_t id)
@@ -220,8 +224,7 @@ static bool may_have_replica(const struct meta_group *group, uint64_t id)
     const struct group_host *host = group_host_find(group, id);
     bool is_own = id == group->peers.own_host;
     meta_group_voters(group, &voters);
-    if (has_voter_on(&voters.current, is_own ? 0 : id) ||
-        has_voter_on(&voters.former, is_own ? 0 : id))
+    if (group_voters_name(&voters, is_own ? 0 : id))
         return true;
     if (host == NULL)
         return is_own ? group->replica_count > 0 : group->hosts == NULL;

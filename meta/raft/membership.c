@@ -98,8 +98,7 @@ uint64_t raft_membership_committed(const struct raft_membership *membership,
                                    const void *context)
 {
     assert(membership->voter_count > 0);
-    bool lone = membership->voter_count == 1 && membership->old_voter_count == 0;
-    if (lone && !MUTANT(COMMIT_WITHOUT_LEARNER))
+    if (raft_membership_has_sole_voter(membership) && !MUTANT(COMMIT_WITHOUT_LEARNER))
         return lone_index(membership, match, context);
     uint64_t index = majority_index(membership->voters, membership->voter_count, match, context);
     if (membership->old_voter_count == 0 || MUTANT(JOINT_SINGLE_MAJORITY))
@@ -109,10 +108,14 @@ uint64_t raft_membership_committed(const struct raft_membership *membership,
     return old < index ? old : index;
 }
 
+bool raft_membership_has_sole_voter(const struct raft_membership *membership)
+{
+    return membership->voter_count == 1 && membership->old_voter_count == 0;
+}
+
 bool raft_membership_sole(const struct raft_membership *membership, uint64_t replica)
 {
-    return membership->voter_count == 1 && membership->old_voter_count == 0 &&
-           membership->voters[0] == replica;
+    return raft_membership_has_sole_voter(membership) && membership->voters[0] == replica;
 }
 
 bool raft_membership_valid(const struct raft_membership *membership)

@@ -476,7 +476,7 @@ MUTANTS = (
            "server->term : server->term", ("test_replica_cap",)),
     Mutant("copying-host-forgets-the-leader", "meta/group/group_heartbeat.c", "group_hosts_complain(io, group);", "",
            ("test_replica_cap",)),
-    Mutant("reads-wait-for-a-new-replica", "meta/group/group_make.c", "replica_is_new = group_reads_remotely(r->group)",
+    Mutant("reads-wait-for-a-new-replica", "meta/group/group_make.c", "replica_is_new = r->group->hosts != NULL",
            "replica_is_new = false", ("test_replica_cap",)),
     Mutant("later-term-is-ignored", "meta/group/group_plan_choose.c", "if (replica->ahead)", "if (false)",
            ("test_replica_cap",)),

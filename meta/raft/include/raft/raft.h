@@ -73,6 +73,15 @@ bool raft_membership_is_voter(const struct raft_membership *membership, uint64_t
 bool raft_membership_has(const struct raft_membership *membership, uint64_t replica);
 /* All ids, each once, into ids[RAFT_PEERS_MAX]; their count. */
 uint32_t raft_membership_ids(const struct raft_membership *membership, uint64_t *ids);
+/* Has `ids` a majority of each part? */
+bool raft_membership_quorum(const struct raft_membership *membership, const uint64_t *ids,
+                            uint32_t id_count);
+/* Can no quorum be had any more without `ids`? */
+bool raft_membership_blocked(const struct raft_membership *membership, const uint64_t *ids,
+                             uint32_t id_count);
+/* Is there a single voter? It commits nothing without its learners. */
+bool raft_membership_has_sole_voter(const struct raft_membership *membership);
+bool raft_membership_same_voters(const struct raft_membership *a, const struct raft_membership *b);
 
 /* ---- log and messages ---- */
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "bucket_epoch.h"
 #include "group_hosts.h"
+#include "group_reactor.h"
 #include "runtime/boot_clock.h"
 
 enum {
@@ -44,12 +45,7 @@ static enum err ask_leader(struct io *io, struct meta_group *group, uint64_t hos
     struct codec codec = codec_writer(&fields);
     bucket_lease_request_walk(&codec, &request);
     (void)io_set_deadline(io, io_now_ns(io) + BUCKET_LEASE_NS);
-    if (host == group->peers.own_host) {
-        answer->fields.max = FIELDS_BYTES_MAX;
-        return bucket_grants_serve(io, group, bytes_slice(&fields), &answer->fields);
-    }
-    TRY(group_ask(io, group, host, REMOTE_BUCKET_LEASE, bytes_slice(&fields), answer));
-    return answer->verdict;
+    return group_request(io, group, host, REMOTE_BUCKET_LEASE, bytes_slice(&fields), answer);
 }
 
 static enum err renew(struct io *io, struct meta_group *group, uint64_t host, uint64_t id)
@@ -109,12 +105,13 @@ static void holder_fiber(struct io *io, void *argument)
     atomic_store(&holder->is_running, false);
 }
 
-static void start_at_home(struct io *io, void *argument)
+static enum err start_at_home(struct io *io, struct meta_group *group, void *context)
 {
-    struct meta_group *group = argument;
+    (void)context;
     struct bucket_holder *holder = group->holder;
     if (!holder->has_ended && fiber_group_spawn(io, &holder->fibers, holder_fiber, group) != OK)
         atomic_store(&holder->is_running, false);
+    return OK;
 }
 
 void bucket_holder_end(struct meta_group *group)
@@ -169,5 +166,5 @@ void bucket_epoch_note_demand(struct io *io, struct meta_group *root)
     }
     if (atomic_fetch_add(&holder->demand, 1) + 1 >= DEMAND_MIN &&
         !atomic_exchange(&holder->is_running, true))
-        (void)group_call_at_home(io, root, start_at_home, root); /* or the group is stopping */
+        (void)group_call_at_home(io, root, start_at_home, NULL); /* or the group is stopping */
 }

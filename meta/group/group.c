@@ -566,26 +566,19 @@ static struct meta_server *spokesman(const struct meta_group *group)
     return group->replica_count > 0 ? group->replicas[0] : NULL;
 }
 
-struct status_query {
-    struct meta_group *group;
-    struct meta_group_status *out;
-};
-
-static void read_status(struct io *io, void *argument)
+static enum err read_status(struct io *io, struct meta_group *group, void *context)
 {
-    struct status_query *query = argument;
-    const struct reconciler *r = query->group->reconciler;
-    struct meta_group_status *out = query->out;
+    const struct reconciler *r = group->reconciler;
+    struct meta_group_status *out = context;
     struct raft_membership membership = {0};
-    struct meta_server *server = spokesman(query->group);
+    struct meta_server *server = spokesman(group);
     (void)io; /* it is the home */
-    *out = (struct meta_group_status){.read_only =
-                                          r->read_only || meta_group_has_survivor(query->group)};
+    *out = (struct meta_group_status){.read_only = r->read_only || meta_group_has_survivor(group)};
     if (server != NULL)
         membership = *raft_membership_get(server->raft, NULL);
     out->voters_of_all_hosts = membership.voter_count;
-    if (server == NULL && query->group->hosts != NULL)
-        out->voters_of_all_hosts = query->group->hosts->voters.current.count;
+    if (server == NULL && group->hosts != NULL)
+        out->voters_of_all_hosts = group->hosts->voters.current.count;
     if (server != NULL && server->role == RAFT_LEADER && !server->failed)
         fill_leader(server, out);
     out->voters_wanted = plan_wanted_of(group_voting_drives(r)).voters;
@@ -601,11 +594,11 @@ static void read_status(struct io *io, void *argument)
     }
     if (out->voters < out->voters_wanted)
         out->voters_missing = out->voters_wanted - out->voters;
+    return OK;
 }
 
 void meta_group_status(struct io *io, struct meta_group *group,
                        struct meta_group_status *out_status)
 {
-    struct status_query query = {.group = group, .out = out_status};
-    io_call(io, group->home, read_status, &query);
+    (void)group_visit(io, group, read_status, out_status); /* it cannot fail */
 }

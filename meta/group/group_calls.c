@@ -6,9 +6,11 @@
 #include "base/mem.h"
 #include "base/request_notes.h"
 #include "group_core.h"
+#include "group_lane.h"
 #include "group_load.h"
 #include "group_query.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "meta/query_mode.h"
 #include "server_core.h"
 #include <assert.h>
@@ -222,18 +224,19 @@ static enum err port_enter(struct io *io, struct meta_group *group, struct group
     return OK;
 }
 
-static void port_leave(struct io *io, struct group_port *port)
+static void port_leave(struct group_port *port)
 {
-    fiber_group_leave(io, &port->running);
+    if (port != NULL)
+        fiber_group_leave(port->io, &port->running);
 }
+DEFINE_AUTO(group_port, port_leave)
 
-enum err group_call_at_home(struct io *io, struct meta_group *group, fiber_fn *fn, void *argument)
+enum err group_call_at_home(struct io *io, struct meta_group *group, group_visit_fn *fn,
+                            void *context)
 {
-    struct group_port *port = NULL;
+    AUTO(group_port) port = NULL;
     TRY(port_enter(io, group, &port));
-    io_call(io, group->home, fn, argument);
-    port_leave(io, port);
-    return OK;
+    return group_visit(io, group, fn, context);
 }
 
 enum err group_await_lease(struct io *io, const struct meta_group *group)
@@ -249,31 +252,27 @@ enum err meta_group_propose(struct io *io, struct meta_group *group, struct slic
     if (command.bytes + HEADER_BYTES_MAX > group->command_bytes_max ||
         command.bytes > ENTRY_BYTES_MAX)
         return FAIL(ERR_LIMIT, "command too large bytes=%zu", command.bytes);
-    struct group_port *port = NULL;
+    AUTO(group_port) port = NULL;
     TRY(port_enter(io, group, &port));
     struct proposal proposal = {
         .call = {.kind = CALL_PROPOSAL}, .command = command, .result = out_result};
     /* A retired range would commit what it can never acknowledge. */
-    enum err err = group->range != NULL ? group_await_lease(io, group) : OK;
-    if (err == OK)
-        err = submit(io, port, &proposal.call);
-    if (err == OK && group_await_lease(io, group) != OK)
-        err = ERR_OUTCOME_UNKNOWN;
-    port_leave(io, port);
-    return err;
+    if (group->range != NULL)
+        TRY(group_await_lease(io, group));
+    TRY(submit(io, port, &proposal.call));
+    return group_await_lease(io, group) == OK ? OK : ERR_OUTCOME_UNKNOWN;
 }
 
 struct read_job {
     struct state *state;
     meta_read_fn *fn;
     void *argument;
-    enum err err;
 };
 
-static void read_on_lane(struct lane *lane, void *argument)
+static enum err read_on_lane(struct lane *lane, void *argument)
 {
     struct read_job *job = argument;
-    job->err = job->fn(lane, job->state, job->argument);
+    return job->fn(lane, job->state, job->argument);
 }
 
 enum err group_read_state(struct io *io, struct meta_server *server, meta_read_fn *fn,
@@ -285,8 +284,7 @@ enum err group_read_state(struct io *io, struct meta_server *server, meta_read_f
             return err;
     }
     struct read_job job = {.state = server->state, .fn = fn, .argument = argument};
-    TRY(lane_run(io, server->read_lane, read_on_lane, &job));
-    return job.err;
+    return lane_try(io, server->read_lane, read_on_lane, &job);
 }
 
 /* Acknowledgements follow the apply of the replica that serves, so its state is a linearizable
@@ -309,21 +307,19 @@ static enum err linearizable_point(struct io *io, struct group_port *port,
 
 enum err group_read_begin(struct io *io, struct meta_group *group, struct meta_server **out_server)
 {
-    struct group_port *port = NULL;
+    AUTO(group_port) port = NULL;
     TRY(port_enter(io, group, &port));
-    enum err err = group_await_lease(io, group);
-    if (err == OK)
-        err = linearizable_point(io, port, NULL, out_server);
-    if (err != OK)
-        port_leave(io, port);
-    return err;
+    TRY(group_await_lease(io, group));
+    TRY(linearizable_point(io, port, NULL, out_server));
+    (void)TAKE(port); /* until group_read_end */
+    return OK;
 }
 
 void group_read_end(struct io *io, struct meta_group *group, struct meta_server *server)
 {
     struct group_port *port = &group->ports[io_reactor_index(io)];
     use_end(io, port, server);
-    port_leave(io, port);
+    port_leave(port);
 }
 
 static enum err run_query(struct lane *lane, struct state *state, void *argument)
@@ -401,13 +397,10 @@ static enum err query_anywhere(struct io *io, struct group_port *port,
 enum err meta_group_query(struct io *io, struct meta_group *group, const struct query_type *type,
                           void *query)
 {
-    struct group_port *port = NULL;
+    AUTO(group_port) port = NULL;
     TRY(port_enter(io, group, &port));
-    enum err err = group_await_lease(io, group);
-    if (err == OK)
-        err = query_anywhere(io, port, type, query);
-    port_leave(io, port);
-    return err;
+    TRY(group_await_lease(io, group));
+    return query_anywhere(io, port, type, query);
 }
 
 void meta_group_encode_queries(struct meta_group *group)

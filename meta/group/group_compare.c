@@ -143,8 +143,7 @@ static enum err ask_host(struct io *io, const struct round *round, uint64_t host
     AUTO_VALUE(remote_answer) answer = {0};
     encode_varint(&question, round->index);
     (void)io_set_deadline(io, io_now_ns(io) + ASK_NS);
-    TRY(group_ask(io, round->group, host, REMOTE_HASHES, bytes_slice(&question), &answer));
-    TRY(answer.verdict);
+    TRY(group_request(io, round->group, host, REMOTE_HASHES, bytes_slice(&question), &answer));
     struct codec codec = codec_reader(bytes_slice(&answer.fields));
     ballot_walk(&codec, out_ballot);
     return codec_finish(&codec, "remote state hashes");

@@ -178,7 +178,7 @@ static enum err check_cycle(struct io *io, struct meta_server *server)
                : FAIL(ERR_NO_SPACE, "the copy leaves no cycle");
 }
 
-static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)
+enum err group_copy_fill(struct io *io, struct server_seed *seed, struct meta_server *server)
 {
     struct group_copy *copy = CONTAINER_OF(seed, struct group_copy, seed);
     AUTO_VALUE(intake)
@@ -215,7 +215,7 @@ enum err group_copy_begin(struct io *io, struct group_copy *copy, struct lane *a
                           struct state *state, struct lane *lane)
 {
     struct begin_job job = {.copy = copy, .state = state, .lane = lane};
-    copy->seed.fill = fill;
+    copy->seed.fill = group_copy_fill;
     return lane_run(io, apply_lane, begin_on_lane, &job);
 }
 
@@ -225,12 +225,6 @@ enum err group_copy_begin_from(struct io *io, struct group_copy *copy, struct me
     TRY(group_copy_begin(io, copy, source->apply_lane, source->state, source->read_lane));
     copy->seed.membership = server_membership_at(source, copy->seed.index);
     return OK;
-}
-
-enum err group_copy_begin_remote(struct io *io, struct group_copy *copy, struct meta_group *group)
-{
-    copy->seed.fill = fill;
-    return group_borrow_begin(io, copy, group);
 }
 
 void group_copy_end(struct io *io, struct group_copy *copy)

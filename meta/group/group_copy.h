@@ -48,6 +48,6 @@ enum err group_copy_begin(struct io *io, struct group_copy *copy, struct lane *a
                           struct state *state, struct lane *lane);
 /* Of a replica that runs here, with its membership. */
 enum err group_copy_begin_from(struct io *io, struct group_copy *copy, struct meta_server *source);
-/* The same of the leader's on another host. */
-enum err group_copy_begin_remote(struct io *io, struct group_copy *copy, struct meta_group *group);
+/* The `fill` of its seed. */
+enum err group_copy_fill(struct io *io, struct server_seed *seed, struct meta_server *server);
 void group_copy_end(struct io *io, struct group_copy *copy);

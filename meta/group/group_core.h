@@ -88,15 +88,19 @@ struct group_port {
     struct list answers;   /* of the home reactor: answered calls of this port, sent once a step */
 };
 
+/* The fibers that carry one kind of request. */
+struct errands {
+    uint32_t running;
+    bool begins; /* one of them is about to take what waits */
+};
+
 /* Calls on their way to the host that leads. */
 struct group_forward {
     struct list asking; /* reads: an index or a result was asked for in the round of their ticket */
     uint64_t round;
-    struct list errands;                             /* fibers that ask and wait */
-    uint32_t rounds, batches, openings;              /* that run; openings: of the session */
-    bool round_begins, batch_begins, opening_begins; /* one is about to take what waits */
-    uint32_t point_reads, scans;                     /* likewise: requests with queries */
-    bool point_read_begins, scan_begins;
+    struct list errands;                      /* fibers that ask and wait */
+    struct errands rounds, batches, openings; /* the last: of the session */
+    struct errands point_reads, scans;        /* requests with queries */
     bool replica_is_new;   /* it has yet to catch up with the leader for the first time */
     uint64_t leader_index; /* meanwhile, the last read index */
     uint64_t awaited_index, awaited_since_ns; /* for group_query_watch_replica */
@@ -287,8 +291,6 @@ void group_deinit(struct meta_group *group);
 void group_end_calls(struct io *io, struct meta_group *group);
 /* Wait for the host's lease: before a read, and between a commit and its acknowledgement (I87). */
 enum err group_await_lease(struct io *io, const struct meta_group *group);
-/* Run `fn` on the home reactor as a call, for which a stop waits. ERR_CLOSED: it did not run. */
-enum err group_call_at_home(struct io *io, struct meta_group *group, fiber_fn *fn, void *argument);
 /* Answer a call that is in no list any more. Sent by group_send_answers. */
 void group_answer(struct meta_group *group, struct call *call, enum err err);
 void group_send_answers(struct meta_group *group);

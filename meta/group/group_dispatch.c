@@ -28,15 +28,7 @@ static struct range_group *find_attached(const struct meta_group *root, uint64_t
     return range != NULL && range->is_attached ? range : NULL;
 }
 
-/* As meta_group_receive and meta_group_serve, for the content of an envelope. A group that is not
- * known here gets nothing: ERR_CLOSED. */
-static void group_envelope_receive(struct meta_group *root, uint64_t group, struct slice message)
-{
-    const struct range_group *range = find_attached(root, group);
-    if (range != NULL)
-        meta_group_receive(range->group, message);
-}
-
+/* As meta_group_serve, for the content of an envelope. ERR_CLOSED: the group is not known here. */
 static enum err group_envelope_serve(struct io *io, struct meta_group *root, uint64_t group,
                                      struct slice request, struct bytes *out_reply)
 {
@@ -110,7 +102,9 @@ void meta_group_receive(struct meta_group *group, struct slice message)
     uint64_t range = 0;
     uint64_t to = 0;
     if (group->ranges != NULL && group_envelope_open(message, &range, &message)) {
-        group_envelope_receive(group, range, message);
+        const struct range_group *attached = find_attached(group, range);
+        if (attached != NULL)
+            meta_group_receive(attached->group, message);
         return;
     }
     if (raft_message_receiver(message, &to) != OK)

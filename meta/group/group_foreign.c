@@ -119,18 +119,14 @@ enum err group_serve_proposals(struct io *io, struct meta_group *group, struct s
     AUTO_FREE struct remote_proposals *proposals = mem_new(struct remote_proposals);
     struct codec codec = codec_reader(fields);
     remote_proposals_walk(&codec, proposals);
-    enum err err = codec_finish(&codec, "forwarded proposals");
-    if (err == OK)
-        await_space(io, group, proposals);
-    for (uint32_t i = 0; err == OK && i < proposals->count; i++)
-        err = bucket_grants_await(io, group, proposals->of[i].command);
-    if (err == OK && (!group_leads(group) || group->draining))
-        err = ERR_NOT_LEADER;
-    if (err == OK)
-        carry_out(io, group, proposals, out_fields);
+    TRY(codec_finish(&codec, "forwarded proposals"));
+    await_space(io, group, proposals);
+    for (uint32_t i = 0; i < proposals->count; i++)
+        TRY(bucket_grants_await(io, group, proposals->of[i].command));
+    if (!group_leads(group) || group->draining)
+        return ERR_NOT_LEADER;
+    carry_out(io, group, proposals, out_fields);
     /* Opening a session acknowledges nothing, and a host must be able to start without a lease. */
     bool only_opens = proposals->count == 1 && proposals->of[0].header.session == 0;
-    if (err == OK && !only_opens && group_await_lease(io, group) != OK)
-        err = ERR_OUTCOME_UNKNOWN;
-    return err;
+    return only_opens || group_await_lease(io, group) == OK ? OK : ERR_OUTCOME_UNKNOWN;
 }

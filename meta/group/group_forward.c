@@ -42,13 +42,14 @@ void group_forward_init(struct meta_group *group)
 /* --- errands --- */
 
 /* Once the other fibers of this turn have added their calls. False: nobody leads any more. */
-static bool set_out(struct io *io, struct meta_group *group, bool *begins, struct errand *errand)
+static bool set_out(struct io *io, struct meta_group *group, struct errands *kind,
+                    struct errand *errand)
 {
     /* Nobody knows this fiber yet, so only a reactor that is ending has canceled it. Its
      * successors would be canceled too, and would start one another without ever waiting. */
     if (io_yield(io) == ERR_CANCELED)
         group->forward.stopped = true;
-    *begins = false;
+    kind->begins = false;
     const struct group_host *host = group_leading_host(group);
     if (host == NULL || group->forward.stopped)
         return false;
@@ -68,11 +69,11 @@ static enum err ask(struct io *io, struct errand *errand, enum remote_kind kind,
 }
 
 /* What failed waits a moment; then, or at once, the next ones may go. */
-static void come_back(struct io *io, struct meta_group *group, uint32_t *running, bool failed)
+static void come_back(struct io *io, struct meta_group *group, struct errands *kind, bool failed)
 {
     if (failed)
         (void)io_sleep_ms(io, AGAIN_MS); /* canceled: another host leads */
-    (*running)--;
+    kind->running--;
     group_send_answers(group);
     group_forward(group);
 }
@@ -162,7 +163,7 @@ static void round_fiber(struct io *io, void *argument)
     struct errand errand;
     AUTO_VALUE(remote_answer) answer = {0};
     uint64_t index = 0;
-    bool goes = set_out(io, group, &group->forward.round_begins, &errand);
+    bool goes = set_out(io, group, &group->forward.rounds, &errand);
     if (goes) {
         uint64_t round = begin_round(group);
         group->forward.leader_responds = false;
@@ -212,7 +213,7 @@ static void point_read_fiber(struct io *io, void *argument)
 {
     struct meta_group *group = argument;
     struct errand errand;
-    bool failed = set_out(io, group, &group->forward.point_read_begins, &errand) &&
+    bool failed = set_out(io, group, &group->forward.point_reads, &errand) &&
                   send_queries(io, &errand, false);
     come_back(io, group, &group->forward.point_reads, failed);
 }
@@ -222,18 +223,16 @@ static void scan_fiber(struct io *io, void *argument)
     struct meta_group *group = argument;
     struct errand errand;
     bool failed =
-        set_out(io, group, &group->forward.scan_begins, &errand) && send_queries(io, &errand, true);
+        set_out(io, group, &group->forward.scans, &errand) && send_queries(io, &errand, true);
     come_back(io, group, &group->forward.scans, failed);
 }
 
 /* --- writes --- */
 
 struct batch {
-    struct meta_group *group;
     uint64_t session;
     uint32_t count;
     uint64_t sequences[REMOTE_PROPOSALS_MAX];
-    struct bytes fields;
 };
 
 static struct proposal *find_forwarded(const struct meta_group *group, uint64_t session,
@@ -248,17 +247,9 @@ static struct proposal *find_forwarded(const struct meta_group *group, uint64_t 
     return NULL; /* its caller went at its deadline */
 }
 
-static void encode_batch(struct batch *batch, struct remote_proposals *proposals)
+static void fill_batch(struct meta_group *group, struct batch *batch,
+                       struct remote_proposals *proposals)
 {
-    batch->fields.max = META_REQUEST_BYTES_MAX;
-    struct codec codec = codec_writer(&batch->fields);
-    remote_proposals_walk(&codec, proposals);
-    assert(!batch->fields.overflow);
-}
-
-static void fill_batch(struct meta_group *group, struct batch *batch)
-{
-    AUTO_FREE struct remote_proposals *proposals = mem_new(struct remote_proposals);
     size_t bytes = 0;
     while (!list_empty(&group->waiting) && batch->count < REMOTE_PROPOSALS_MAX &&
            bytes < BATCH_BYTES_MAX) {
@@ -276,7 +267,6 @@ static void fill_batch(struct meta_group *group, struct batch *batch)
     }
     proposals->count = batch->count;
     batch->session = group->session;
-    encode_batch(batch, proposals);
 }
 
 /* Nothing changed, and another try may do better. */
@@ -321,13 +311,15 @@ static bool settle_batch(struct meta_group *group, const struct batch *batch, en
     return repeats;
 }
 
-static enum err send_batch(struct io *io, struct errand *errand, struct bytes *fields,
-                           struct remote_answer *answer)
+static enum err send_proposals(struct io *io, struct errand *errand,
+                               struct remote_proposals *proposals, struct remote_answer *answer)
 {
-    enum err err = ask(io, errand, REMOTE_PROPOSE, bytes_slice(fields), answer);
-    if (err != OK)
-        return ERR_OUTCOME_UNKNOWN;
-    return answer->verdict;
+    AUTO_VALUE(bytes) fields = {.max = META_REQUEST_BYTES_MAX};
+    struct codec codec = codec_writer(&fields);
+    remote_proposals_walk(&codec, proposals);
+    assert(!fields.overflow);
+    enum err err = ask(io, errand, REMOTE_PROPOSE, bytes_slice(&fields), answer);
+    return err == OK ? answer->verdict : ERR_OUTCOME_UNKNOWN;
 }
 
 /* The leader has no lease to acknowledge the batch with. If this host gets none either, a repeated
@@ -348,58 +340,52 @@ static void end_without_lease(struct io *io, struct meta_group *group, const str
 static void batch_fiber(struct io *io, void *argument)
 {
     struct meta_group *group = argument;
-    struct batch *batch = mem_new(struct batch);
+    AUTO_FREE struct batch *batch = mem_new(struct batch);
     struct errand errand;
     AUTO_VALUE(remote_answer) answer = {0};
     enum err err = OK;
-    if (set_out(io, group, &group->forward.batch_begins, &errand)) {
-        fill_batch(group, batch);
-        err = send_batch(io, &errand, &batch->fields, &answer);
+    if (set_out(io, group, &group->forward.batches, &errand)) {
+        AUTO_FREE struct remote_proposals *proposals = mem_new(struct remote_proposals);
+        fill_batch(group, batch, proposals);
+        err = send_proposals(io, &errand, proposals, &answer);
         if (answer.verdict == ERR_OUTCOME_UNKNOWN)
             end_without_lease(io, group, batch);
         if (settle_batch(group, batch, err, bytes_slice(&answer.fields)))
             err = ERR_NOT_LEADER;
     }
-    bytes_deinit(&batch->fields);
-    mem_free(batch);
     come_back(io, group, &group->forward.batches, err != OK);
 }
 
 /* --- the session --- */
 
-static void encode_opening(const struct meta_group *group, struct bytes *command,
-                           struct bytes *out_fields)
+static void open_session(struct io *io, struct errand *errand)
 {
+    struct meta_group *group = errand->group;
     struct command open = {.type = COMMAND_OPEN_SESSION,
                            .session = {.holder = group->peers.own_host, .boot = group->boot}};
     AUTO_FREE struct remote_proposals *proposals = mem_new(struct remote_proposals);
-    enum err err = command_encode(command, &open);
+    AUTO_FREE struct remote_results *results = mem_new(struct remote_results);
+    AUTO_VALUE(bytes) command = {.max = LOG_BLOCK_BYTES};
+    AUTO_VALUE(remote_answer) answer = {0};
+    enum err err = command_encode(&command, &open);
     assert(err == OK);
     proposals->count = 1;
-    proposals->of[0].header.wall_ms = io_wall_ms(group->home);
-    proposals->of[0].command = bytes_slice(command);
-    struct codec codec = codec_writer(out_fields);
-    remote_proposals_walk(&codec, proposals);
+    proposals->of[0].header.wall_ms = io_wall_ms(io);
+    proposals->of[0].command = bytes_slice(&command);
+    if (send_proposals(io, errand, proposals, &answer) != OK)
+        return;
+    struct codec codec = codec_reader(bytes_slice(&answer.fields));
+    remote_results_walk(&codec, results);
+    if (results->count == 1 && results->of[0].err == OK)
+        group_session_opened(group, results->of[0].result);
 }
 
 static void open_fiber(struct io *io, void *argument)
 {
     struct meta_group *group = argument;
-    struct remote_results *results = mem_new(struct remote_results);
     struct errand errand;
-    AUTO_VALUE(bytes) command = {.max = LOG_BLOCK_BYTES};
-    AUTO_VALUE(bytes) fields = {.max = LOG_BLOCK_BYTES};
-    AUTO_VALUE(remote_answer) answer = {0};
-    if (set_out(io, group, &group->forward.opening_begins, &errand)) {
-        encode_opening(group, &command, &fields);
-        enum err err = send_batch(io, &errand, &fields, &answer);
-        struct codec codec = codec_reader(bytes_slice(&answer.fields));
-        if (err == OK)
-            remote_results_walk(&codec, results);
-        if (results->count == 1 && results->of[0].err == OK)
-            group_session_opened(group, results->of[0].result);
-    }
-    mem_free(results);
+    if (set_out(io, group, &group->forward.openings, &errand))
+        open_session(io, &errand);
     come_back(io, group, &group->forward.openings, group->session == 0);
 }
 
@@ -415,14 +401,19 @@ static void sort_inbox(struct meta_group *group)
 }
 
 /* Fibers take what waits when they run. */
-static void begin(struct meta_group *group, fiber_fn *fn, uint32_t *running, bool *begins)
+static bool may_begin(const struct errands *kind, uint32_t running_max)
 {
-    *begins = true;
-    (*running)++;
+    return !kind->begins && kind->running < running_max;
+}
+
+static void begin(struct meta_group *group, fiber_fn *fn, struct errands *kind)
+{
+    kind->begins = true;
+    kind->running++;
     if (fiber_group_spawn(group->home, &group->forward.fibers, fn, group) == OK)
         return;
-    *begins = false; /* the next call, or look around, tries again */
-    (*running)--;
+    kind->begins = false; /* the next call, or look around, tries again */
+    kind->running--;
 }
 
 static bool has_writes(const struct meta_group *group)
@@ -445,17 +436,16 @@ void group_forward(struct meta_group *group)
     if (host == NULL)
         return;
     sort_inbox(group);
-    if (!forward->round_begins && forward->rounds < ROUNDS_MAX && has_reads(group))
-        begin(group, round_fiber, &forward->rounds, &forward->round_begins);
-    if (!forward->point_read_begins && forward->point_reads < POINT_READS_MAX &&
-        group_has_queries(group, false))
-        begin(group, point_read_fiber, &forward->point_reads, &forward->point_read_begins);
-    if (!forward->scan_begins && forward->scans < SCANS_MAX && group_has_queries(group, true))
-        begin(group, scan_fiber, &forward->scans, &forward->scan_begins);
-    if (!forward->batch_begins && forward->batches < BATCHES_MAX && has_writes(group))
-        begin(group, batch_fiber, &forward->batches, &forward->batch_begins);
-    if (group->session == 0 && forward->openings == 0)
-        begin(group, open_fiber, &forward->openings, &forward->opening_begins);
+    if (may_begin(&forward->rounds, ROUNDS_MAX) && has_reads(group))
+        begin(group, round_fiber, &forward->rounds);
+    if (may_begin(&forward->point_reads, POINT_READS_MAX) && group_has_queries(group, false))
+        begin(group, point_read_fiber, &forward->point_reads);
+    if (may_begin(&forward->scans, SCANS_MAX) && group_has_queries(group, true))
+        begin(group, scan_fiber, &forward->scans);
+    if (may_begin(&forward->batches, BATCHES_MAX) && has_writes(group))
+        begin(group, batch_fiber, &forward->batches);
+    if (group->session == 0 && may_begin(&forward->openings, 1))
+        begin(group, open_fiber, &forward->openings);
 }
 
 void group_forward_stop(struct io *io, struct meta_group *group)

@@ -242,8 +242,7 @@ static enum err exchange(struct io *io, struct group_host *host)
     AUTO_VALUE(remote_answer) answer = {0};
     struct heartbeat reply = {0};
     encode(group, host, &fields);
-    TRY(group_ask(io, group, host->id, REMOTE_HEARTBEAT, bytes_slice(&fields), &answer));
-    TRY(answer.verdict);
+    TRY(group_request(io, group, host->id, REMOTE_HEARTBEAT, bytes_slice(&fields), &answer));
     TRY(decode(bytes_slice(&answer.fields), &reply));
     if (reply.word.host != host->id)
         return FAIL(ERR_MISMATCH, "heartbeat from an unexpected host=%016" PRIx64, reply.word.host);

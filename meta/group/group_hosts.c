@@ -85,6 +85,15 @@ struct group_host *group_leading_host(const struct meta_group *group)
     return found != NULL || leader == 0 ? found : group_host_of_replica(group, leader);
 }
 
+enum err group_find_leader(const struct meta_group *group, uint64_t *out_host)
+{
+    const struct group_host *host = group_leads(group) ? NULL : group_leading_host(group);
+    if (host == NULL && !group_leads(group))
+        return FAIL(ERR_NOT_LEADER, "no leader%s", group->label);
+    *out_host = host != NULL ? host->id : group->peers.own_host;
+    return OK;
+}
+
 uint32_t group_count_located(const struct meta_group *group, const uint64_t *ids, uint32_t count)
 {
     uint32_t located = 0;

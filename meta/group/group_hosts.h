@@ -70,6 +70,8 @@ struct group_host *group_host_find(const struct meta_group *group, uint64_t id);
 struct group_host *group_host_of_replica(const struct meta_group *group, uint64_t replica);
 /* Where the leader is; NULL: here, or nobody knows. */
 struct group_host *group_leading_host(const struct meta_group *group);
+/* The id of that host or of this one. ERR_NOT_LEADER. */
+enum err group_find_leader(const struct meta_group *group, uint64_t *out_host);
 /* Said something lately. */
 bool group_host_is_here(const struct meta_group *group, const struct group_host *host);
 bool group_host_is_replicaless(const struct meta_group *group, const struct group_host *host);

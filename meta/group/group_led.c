@@ -6,7 +6,6 @@
 #include "server_core.h"
 
 struct visit {
-    struct meta_group *root;
     led_group_fn *fn;
     void *context;
 };
@@ -21,13 +20,12 @@ static enum err visit_if_led(struct io *io, struct meta_group *group, void *cont
     return OK;
 }
 
-static void visit_at_home(struct io *io, void *argument)
+static enum err visit_at_home(struct io *io, struct meta_group *root, void *visit)
 {
-    struct visit *visit = argument;
-    (void)group_visit_all(io, visit->root, visit_if_led, visit); /* no visit fails */
+    return group_visit_all(io, root, visit_if_led, visit);
 }
 
 enum err group_visit_led(struct io *io, struct meta_group *root, led_group_fn *visit, void *context)
 {
-    return group_call_at_home(io, root, visit_at_home, &(struct visit){root, visit, context});
+    return group_call_at_home(io, root, visit_at_home, &(struct visit){visit, context});
 }

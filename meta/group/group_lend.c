@@ -5,6 +5,7 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_reconcile.h"
+#include "runtime/deadline.h"
 #include "server_core.h"
 #include <inttypes.h>
 
@@ -16,7 +17,6 @@ enum { LENT_MAX = 4 };
 
 struct lent_copy {
     struct list_node node;
-    uint64_t id;
     uint64_t used_ns;
     uint64_t next; /* number of the batch that is asked for next */
     bool busy;     /* a batch is being read */
@@ -25,19 +25,20 @@ struct lent_copy {
     struct group_copy copy;
 };
 
-struct lent_seed {
-    uint64_t id, index, term, state_hash, bytes;
-    struct slice membership;
-};
-
-static void walk_seed(struct codec *codec, struct lent_seed *seed)
+static enum err walk_seed(struct codec *codec, struct group_copy *copy)
 {
-    codec_u64(codec, &seed->id);
-    codec_number(codec, &seed->index, UINT64_MAX);
-    codec_number(codec, &seed->term, UINT64_MAX);
-    codec_u64(codec, &seed->state_hash);
-    codec_number(codec, &seed->bytes, UINT64_MAX);
-    codec_slice(codec, &seed->membership, LOG_BLOCK_BYTES);
+    AUTO_VALUE(bytes) encoded = {.max = LOG_BLOCK_BYTES};
+    if (!codec_reading(codec))
+        raft_membership_encode(&encoded, &copy->seed.membership);
+    struct slice membership = bytes_slice(&encoded);
+    codec_u64(codec, &copy->id);
+    codec_number(codec, &copy->seed.index, UINT64_MAX);
+    codec_number(codec, &copy->seed.term, UINT64_MAX);
+    codec_u64(codec, &copy->seed.state_hash);
+    codec_number(codec, &copy->bytes, UINT64_MAX);
+    codec_slice(codec, &membership, LOG_BLOCK_BYTES);
+    TRY(codec_finish(codec, "state copy seed"));
+    return raft_membership_decode(membership, &copy->seed.membership);
 }
 
 /* --- the source --- */
@@ -90,20 +91,6 @@ static enum err use_end(struct io *io, struct meta_group *group, struct lent_cop
     return err;
 }
 
-static void encode_seed(const struct lent_copy *lent, struct bytes *out)
-{
-    AUTO_VALUE(bytes) membership = {.max = LOG_BLOCK_BYTES};
-    raft_membership_encode(&membership, &lent->copy.seed.membership);
-    struct lent_seed seed = {.id = lent->id,
-                             .index = lent->copy.seed.index,
-                             .term = lent->copy.seed.term,
-                             .state_hash = lent->copy.seed.state_hash,
-                             .bytes = lent->copy.bytes,
-                             .membership = bytes_slice(&membership)};
-    struct codec codec = codec_writer(out);
-    walk_seed(&codec, &seed);
-}
-
 /* Only the leader's: it keeps the entries that follow. */
 enum err group_serve_lend(struct io *io, struct meta_group *group, struct slice fields,
                           struct bytes *out_fields)
@@ -116,14 +103,15 @@ enum err group_serve_lend(struct io *io, struct meta_group *group, struct slice 
     if (group->lent.count == LENT_MAX)
         return ERR_BUSY;
     struct lent_copy *lent = mem_new(struct lent_copy);
-    io_random(io, &lent->id, sizeof lent->id);
+    io_random(io, &lent->copy.id, sizeof lent->copy.id);
     lent->server = source;
     list_push_back(&group->lent, &lent->node);
     group_retain(source);
     use_begin(io, lent);
     enum err err = group_copy_begin_from(io, &lent->copy, source);
+    struct codec writer = codec_writer(out_fields);
     if (err == OK)
-        encode_seed(lent, out_fields);
+        err = walk_seed(&writer, &lent->copy);
     return use_end(io, group, lent, err);
 }
 
@@ -131,7 +119,7 @@ static struct lent_copy *find_lent(const struct meta_group *group, uint64_t id)
 {
     LIST_EACH(struct lent_copy, lent, &group->lent, node)
     {
-        if (lent->id == id && !lent->busy && !lent->ended)
+        if (lent->copy.id == id && !lent->busy && !lent->ended)
             return lent;
     }
     return NULL;
@@ -170,64 +158,24 @@ enum err group_serve_lend_end(struct io *io, struct meta_group *group, struct sl
 
 /* --- the borrower --- */
 
-static void serve_locally(struct io *io, struct meta_group *group, enum remote_kind kind,
-                          struct slice fields, struct remote_answer *answer)
-{
-    remote_serve_fn *serve = kind == REMOTE_LEND        ? group_serve_lend
-                             : kind == REMOTE_LEND_NEXT ? group_serve_lend_next
-                                                        : group_serve_lend_end;
-    answer->fields.max = META_REQUEST_BYTES_MAX;
-    answer->verdict = serve(io, group, fields, &answer->fields);
-}
-
 static enum err borrow(struct io *io, struct group_copy *copy, enum remote_kind kind,
                        struct slice fields, struct remote_answer *answer)
 {
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + BORROW_NS);
-    enum err err = OK;
-    if (copy->host == 0)
-        serve_locally(io, copy->group, kind, fields, answer);
-    else
-        err = group_ask(io, copy->group, copy->host, kind, fields, answer);
-    (void)io_set_deadline(io, former_ns);
-    copy->source_err = err == OK ? answer->verdict : err;
+    SCOPED_DETACHED_TIMEOUT(io, BORROW_NS);
+    copy->source_err = group_request(io, copy->group, copy->host, kind, fields, answer);
     return copy->source_err;
-}
-
-/* `host` 0: this one. */
-static enum err begin_at(struct io *io, struct group_copy *copy, struct meta_group *group,
-                         uint64_t host)
-{
-    struct lent_seed seed = {0};
-    AUTO_VALUE(remote_answer) answer = {0};
-    copy->group = group;
-    copy->host = host;
-    TRY(borrow(io, copy, REMOTE_LEND, slice_of(NULL, 0), &answer));
-    struct codec codec = codec_reader(bytes_slice(&answer.fields));
-    walk_seed(&codec, &seed);
-    TRY(codec_finish(&codec, "state copy seed"));
-    copy->id = seed.id;
-    copy->bytes = seed.bytes;
-    copy->seed.index = seed.index;
-    copy->seed.term = seed.term;
-    copy->seed.state_hash = seed.state_hash;
-    return raft_membership_decode(seed.membership, &copy->seed.membership);
 }
 
 enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_group *group)
 {
-    const struct group_host *host = group_leading_host(group);
-    copy->source_err = ERR_NOT_LEADER;
-    if (host == NULL)
-        return FAIL(ERR_NOT_LEADER, "no leader to copy the state from");
-    return begin_at(io, copy, group, host->id);
-}
-
-enum err group_borrow_begin_anywhere(struct io *io, struct group_copy *copy,
-                                     struct meta_group *group)
-{
-    return group_leads(group) || group->hosts == NULL ? begin_at(io, copy, group, 0)
-                                                      : group_borrow_begin(io, copy, group);
+    AUTO_VALUE(remote_answer) answer = {0};
+    copy->source_err = group_find_leader(group, &copy->host);
+    TRY(copy->source_err);
+    copy->group = group;
+    copy->seed.fill = group_copy_fill;
+    TRY(borrow(io, copy, REMOTE_LEND, slice_of(NULL, 0), &answer));
+    struct codec reader = codec_reader(bytes_slice(&answer.fields));
+    return walk_seed(&reader, copy);
 }
 
 enum err group_borrow_next(struct io *io, struct group_copy *copy, struct bytes *out_rows,

@@ -12,10 +12,8 @@ void group_lend_expire(struct io *io, struct meta_group *group);
 void group_lend_end(struct meta_group *group, const struct meta_server *server);
 
 /* --- the borrower --- */
+/* Of the leader, on whichever host. */
 enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_group *group);
-/* The same, also when the leader is a replica of this host. */
-enum err group_borrow_begin_anywhere(struct io *io, struct group_copy *copy,
-                                     struct meta_group *group);
 enum err group_borrow_next(struct io *io, struct group_copy *copy, struct bytes *out_rows,
                            bool *out_ended);
 void group_borrow_end(struct io *io, struct group_copy *copy);

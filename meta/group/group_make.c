@@ -4,6 +4,7 @@
 #include "group_copy.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_lend.h"
 #include "group_reconcile.h"
 #include "group_remake.h"
 #include "group_split.h"
@@ -178,7 +179,7 @@ enum err group_use_copy(struct io *io, struct reconciler *r, struct group_drive 
         group_retain(source);
     r->copying = true;
     group_hosts_tell(r->group);
-    enum err err = source == NULL ? group_copy_begin_remote(io, &copy, r->group)
+    enum err err = source == NULL ? group_borrow_begin(io, &copy, r->group)
                                   : group_copy_begin_from(io, &copy, source);
     if (err == OK)
         err = use(io, r, drive, &copy);

@@ -4,8 +4,10 @@
 #include "base/mem.h"
 #include "group_hosts.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_space.h"
+#include "runtime/deadline.h"
 #include "server_core.h"
 
 #include <assert.h>
@@ -230,49 +232,35 @@ bool group_query_batch_settle(struct meta_group *group, const struct query_batch
 /* --- large results --- */
 
 struct fetch {
-    struct meta_group *group;
     struct remote_query *remote;
-    uint64_t deadline_ns;
     bool ended;
-    enum err err;
 };
 
-static enum err fetch_page(struct io *io, struct fetch *fetch)
+static enum err fetch_page(struct io *io, struct meta_group *group, void *context)
 {
+    if (group->draining)
+        return ERR_CLOSED;
+    SCOPED_TIMEOUT(io, PAGE_NS);
+    struct fetch *fetch = context;
     struct remote_query *remote = fetch->remote;
     AUTO_VALUE(bytes) fields = {.max = 32};
     AUTO_VALUE(remote_answer) answer = {0};
     encode_varint(&fields, remote->paged_id);
     encode_varint(&fields, remote->result.bytes);
-    TRY(group_ask(io, fetch->group, remote->host, REMOTE_QUERY_PAGE, bytes_slice(&fields),
-                  &answer));
-    TRY(answer.verdict);
+    TRY(group_request(io, group, remote->host, REMOTE_QUERY_PAGE, bytes_slice(&fields), &answer));
     if (answer.fields.bytes > 0)
         bytes_append(&remote->result, bytes_slice(&answer.fields));
     fetch->ended = answer.fields.bytes < REMOTE_QUERY_PAGE_BYTES;
     return remote->result.overflow ? FAIL(ERR_LIMIT, "query result too large") : OK;
 }
 
-static void fetch_at_home(struct io *io, void *argument)
-{
-    struct fetch *fetch = argument;
-    uint64_t deadline_ns = io_now_ns(io) + PAGE_NS;
-    uint64_t former_ns =
-        io_set_deadline(io, deadline_ns < fetch->deadline_ns ? deadline_ns : fetch->deadline_ns);
-    fetch->err = fetch->group->draining ? ERR_CLOSED : fetch_page(io, fetch);
-    (void)io_set_deadline(io, former_ns);
-}
-
 enum err group_query_finish(struct io *io, struct meta_group *group, struct remote_query *remote)
 {
-    struct fetch fetch = {.group = group,
-                          .remote = remote,
-                          .deadline_ns = io_deadline(io) != 0 ? io_deadline(io) : UINT64_MAX,
-                          .ended = remote->paged_id == 0};
+    struct fetch fetch = {.remote = remote, .ended = remote->paged_id == 0};
     while (!fetch.ended) {
-        io_call(io, group->home, fetch_at_home, &fetch);
-        if (fetch.err != OK)
-            return io_now_ns(io) >= fetch.deadline_ns ? ERR_TIMEOUT : ERR_NOT_LEADER;
+        if (group_visit(io, group, fetch_page, &fetch) != OK)
+            return io_deadline(io) != 0 && io_now_ns(io) >= io_deadline(io) ? ERR_TIMEOUT
+                                                                            : ERR_NOT_LEADER;
     }
     return query_decode_result(remote->type, remote->query, bytes_slice(&remote->result));
 }

@@ -34,19 +34,21 @@ void remote_results_walk(struct codec *codec, struct remote_results *results)
     }
 }
 
-enum err group_ask(struct io *io, const struct meta_group *group, uint64_t host,
-                   enum remote_kind kind, struct slice fields, struct remote_answer *answer)
+enum err group_ask(struct io *io, struct meta_group *group, uint64_t host, enum remote_kind kind,
+                   struct slice fields, struct remote_answer *answer)
 {
     const struct meta_peers *peers = &group->peers;
     assert(fields.bytes <= META_REQUEST_BYTES_MAX - REMOTE_HEADER_BYTES);
-    if (peers->call == NULL)
+    if (host != peers->own_host && peers->call == NULL)
         return FAIL(ERR_CLOSED, "no other hosts");
     AUTO_VALUE(bytes) request = {.max = META_REQUEST_BYTES_MAX};
     encode_u8(&request, REMOTE_VERSION);
     encode_u8(&request, (uint8_t)kind);
     encode_raw(&request, fields);
     answer->fields.max = META_REQUEST_BYTES_MAX;
-    TRY(peers->call(io, peers->context, host, bytes_slice(&request), &answer->fields));
+    TRY(host == peers->own_host
+            ? meta_group_serve(io, group, bytes_slice(&request), &answer->fields)
+            : peers->call(io, peers->context, host, bytes_slice(&request), &answer->fields));
     struct decoder decoder = decoder_of(bytes_slice(&answer->fields));
     uint8_t version = decode_u8(&decoder);
     answer->verdict = (enum err)decode_u8(&decoder);
@@ -55,4 +57,11 @@ enum err group_ask(struct io *io, const struct meta_group *group, uint64_t host,
                     answer->fields.bytes);
     bytes_consume(&answer->fields, REMOTE_HEADER_BYTES);
     return OK;
+}
+
+enum err group_request(struct io *io, struct meta_group *group, uint64_t host,
+                       enum remote_kind kind, struct slice fields, struct remote_answer *answer)
+{
+    TRY(group_ask(io, group, host, kind, fields, answer));
+    return answer->verdict;
 }

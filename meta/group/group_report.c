@@ -4,7 +4,9 @@
 #include "base/mem.h"
 #include "group_hosts.h"
 #include "group_leaving.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
+#include "runtime/deadline.h"
 #include "server_core.h"
 
 enum { RETRY_MS = 20 };
@@ -145,20 +147,11 @@ enum err group_serve_load(struct io *io, struct meta_group *group, struct slice 
 /* --- asking --- */
 
 struct inquiry {
-    struct meta_group *group;
     enum remote_kind kind;
-    uint64_t deadline_ns;
     struct group_report *report;
     bool with_samples;
     struct host_load *loads;
-    enum err err;
 };
-
-static uint64_t deadline_within(struct io *io, uint64_t wait_ns)
-{
-    uint64_t deadline_ns = io_now_ns(io) + wait_ns;
-    return io_deadline(io) != 0 && io_deadline(io) < deadline_ns ? io_deadline(io) : deadline_ns;
-}
 
 static enum err ask_leader(struct io *io, struct meta_group *group, enum remote_kind kind,
                            struct group_report *out)
@@ -183,29 +176,25 @@ static enum err ask_leader(struct io *io, struct meta_group *group, enum remote_
     return codec_finish(&reader, "group report");
 }
 
-static void report_at_home(struct io *io, void *argument)
+static enum err report_at_home(struct io *io, struct meta_group *group, void *context)
 {
-    struct inquiry *inquiry = argument;
-    struct meta_group *group = inquiry->group;
-    uint64_t former_ns = io_set_deadline(io, inquiry->deadline_ns);
-    do
-        inquiry->err = ask_leader(io, group, inquiry->kind, inquiry->report);
-    while (inquiry->err == ERR_NOT_LEADER && !group->draining &&
-           io_now_ns(io) < inquiry->deadline_ns && io_sleep_ms(io, RETRY_MS) == OK);
-    (void)io_set_deadline(io, former_ns);
+    const struct inquiry *inquiry = context;
+    SCOPED_TIMEOUT(io, REPORT_NS);
+    for (;;) {
+        enum err err = ask_leader(io, group, inquiry->kind, inquiry->report);
+        if (err != ERR_NOT_LEADER || group->draining || io_now_ns(io) >= io_deadline(io) ||
+            io_sleep_ms(io, RETRY_MS) != OK)
+            return err;
+    }
 }
 
 static enum err inquire(struct io *io, struct meta_group *group, enum remote_kind kind,
                         struct group_report *out_report)
 {
-    struct inquiry inquiry = {.group = group,
-                              .deadline_ns = deadline_within(io, REPORT_NS),
-                              .kind = kind,
-                              .report = out_report};
     if (group->reconciler == NULL)
         return FAIL(ERR_UNSUPPORTED, "a replica without drives makes no reports");
-    TRY(group_call_at_home(io, group, report_at_home, &inquiry));
-    return inquiry.err;
+    return group_call_at_home(io, group, report_at_home,
+                              &(struct inquiry){.kind = kind, .report = out_report});
 }
 
 enum err group_report(struct io *io, struct meta_group *group, struct group_report *out_report)
@@ -219,42 +208,33 @@ enum err group_report_voters(struct io *io, struct meta_group *group,
     return inquire(io, group, REMOTE_VOTERS, out_report);
 }
 
-static enum err ask_load(struct io *io, const struct inquiry *inquiry, uint64_t host,
-                         struct host_load *out_load)
+static enum err ask_load(struct io *io, struct meta_group *group, uint64_t host,
+                         uint8_t with_samples, struct host_load *out_load)
 {
     AUTO_VALUE(remote_answer) answer = {0};
-    uint8_t with_samples = inquiry->with_samples;
-    TRY(group_ask(io, inquiry->group, host, REMOTE_LOAD, slice_of(&with_samples, 1), &answer));
-    TRY(answer.verdict);
+    TRY(group_request(io, group, host, REMOTE_LOAD, slice_of(&with_samples, 1), &answer));
     struct codec reader = codec_reader(bytes_slice(&answer.fields));
     host_load_walk(&reader, out_load);
     return codec_finish(&reader, "load report");
 }
 
-static void loads_at_home(struct io *io, void *argument)
+static enum err loads_at_home(struct io *io, struct meta_group *group, void *context)
 {
-    const struct inquiry *inquiry = argument;
-    struct meta_group *group = inquiry->group;
-    uint64_t former_ns = io_set_deadline(io, inquiry->deadline_ns);
+    const struct inquiry *inquiry = context;
+    SCOPED_TIMEOUT(io, LOAD_NS);
     for (uint32_t i = 0; i < inquiry->report->host_count; i++) {
-        uint64_t host = inquiry->report->hosts[i];
-        if (host == group->peers.own_host)
-            load_meter_read(io, group->load, inquiry->with_samples, &inquiry->loads[i]);
-        else if (ask_load(io, inquiry, host, &inquiry->loads[i]) != OK)
+        if (ask_load(io, group, inquiry->report->hosts[i], inquiry->with_samples,
+                     &inquiry->loads[i]) != OK)
             load_meter_read(io, NULL, false, &inquiry->loads[i]);
     }
-    (void)io_set_deadline(io, former_ns);
+    return OK;
 }
 
 void group_report_loads(struct io *io, struct meta_group *group, const struct group_report *report,
                         bool with_samples, struct host_load *out_loads)
 {
     struct group_report hosts = *report;
-    struct inquiry inquiry = {.group = group,
-                              .deadline_ns = deadline_within(io, LOAD_NS),
-                              .report = &hosts,
-                              .with_samples = with_samples,
-                              .loads = out_loads};
+    struct inquiry inquiry = {.report = &hosts, .with_samples = with_samples, .loads = out_loads};
     for (uint32_t i = 0; i < report->host_count; i++)
         load_meter_read(io, NULL, false, &out_loads[i]);
     (void)group_call_at_home(io, group, loads_at_home, &inquiry); /* it is stopping: zeros */

@@ -22,7 +22,7 @@ struct group_snapshot {
 static enum err begin_copy(struct io *io, struct meta_group *group, void *context)
 {
     struct group_snapshot *snapshot = context;
-    TRY(group_borrow_begin_anywhere(io, &snapshot->copy, group));
+    TRY(group_borrow_begin(io, &snapshot->copy, group));
     snapshot->incarnation = group->reconciler->incarnation;
     return OK;
 }

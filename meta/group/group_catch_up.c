@@ -19,6 +19,7 @@
 
 #define COMPLAIN_NS (10 * IO_NS_PER_S)
 #define VOTE_WRITE_NS (30 * IO_NS_PER_S)
+#define WHY_STRANDED "a follower needs entries that were compacted from the log"
 
 /* --- the voter --- */
 
@@ -29,30 +30,25 @@ static bool needs_copy(struct meta_server *server, uint64_t index, uint64_t term
     return lacks_entry;
 }
 
-/* The leader's log begins after `base`. */
-static enum err take_notice(struct reconciler *r, uint64_t replica, struct meta_position base)
-{
-    struct group_drive *drive = group_drive_of(r, replica);
-    if (drive == NULL || !group_replica_runs(drive->server) ||
-        !needs_copy(drive->server, base.index, base.term))
-        return OK;
-    if (io_now_ns(r->group->home) < drive->copy_after_ns)
-        return drive->copy_err;
-    drive->server->needs_copy = true;
-    group_reconcile_wake(r->group);
-    return OK;
-}
-
 enum err group_serve_catch_up(struct io *io, struct meta_group *group, struct slice fields,
                               struct bytes *out_fields)
 {
-    (void)io, (void)out_fields;
+    (void)out_fields;
     struct decoder decoder = decoder_of(fields);
     uint64_t replica = decode_u64(&decoder);
     struct meta_position base = {.term = decode_varint(&decoder)};
     base.index = decode_varint(&decoder);
     TRY(decode_finish(&decoder, "catch-up request"));
-    return group->reconciler != NULL ? take_notice(group->reconciler, replica, base) : OK;
+    struct group_drive *drive =
+        group->reconciler == NULL ? NULL : group_drive_of(group->reconciler, replica);
+    if (drive == NULL || !group_replica_runs(drive->server) ||
+        !needs_copy(drive->server, base.index, base.term))
+        return OK;
+    if (io_now_ns(io) < drive->copy_after_ns)
+        return drive->copy_err;
+    drive->server->needs_copy = true;
+    group_reconcile_wake(group);
+    return OK;
 }
 
 struct successor {
@@ -175,29 +171,19 @@ void group_catch_up(struct io *io, struct reconciler *r)
 /* The reason for which the voter makes no copy; OK if it does, or if its host does not respond. */
 static enum err notify(struct io *io, struct meta_group *group, uint64_t voter)
 {
-    struct raft_status status = group_raft_status(group->leader);
-    struct meta_position base = {.index = status.compacted_index};
+    struct meta_position base = {.index = group_raft_status(group->leader).compacted_index};
     enum err err = raft_term_get(group->leader->raft, base.index, &base.term);
     assert(err == OK);
-    if (group_replica(group, voter) != NULL)
-        return take_notice(group->reconciler, voter, base);
-    const struct group_host *host = group_host_of_replica(group, voter);
-    if (host == NULL || !group_host_is_here(group, host))
-        return OK;
+    const struct group_host *host = group_online_host_of(group, voter);
     AUTO_VALUE(bytes) fields = {.max = LOG_BLOCK_BYTES};
     AUTO_VALUE(remote_answer) answer = {0};
     encode_u64(&fields, voter);
     encode_varint(&fields, base.term);
     encode_varint(&fields, base.index);
     SCOPED_TIMEOUT(io, HOST_SILENT_NS);
-    err = group_ask(io, group, host->id, REMOTE_CATCH_UP, bytes_slice(&fields), &answer);
+    err = group_ask(io, group, host != NULL ? host->id : group->peers.own_host, REMOTE_CATCH_UP,
+                    bytes_slice(&fields), &answer);
     return err == OK ? answer.verdict : OK;
-}
-
-static enum err remake(struct meta_group *group, uint64_t replica)
-{
-    return group_remake(group, replica, UINT64_MAX,
-                        "a follower needs entries that were compacted from the log");
 }
 
 static void help_voter(struct io *io, struct reconciler *r, uint64_t voter)
@@ -205,7 +191,8 @@ static void help_voter(struct io *io, struct reconciler *r, uint64_t voter)
     struct meta_group *group = r->group;
     enum err cause = notify(io, group, voter);
     if (cause == OK || !group_leads(group) ||
-        (!group_split_keeps_voters(group) && remake(group, voter) == OK) ||
+        (!group_split_keeps_voters(group) &&
+         group_remake(group, voter, UINT64_MAX, WHY_STRANDED) == OK) ||
         io_now_ns(io) < r->complain_after_ns)
         return;
     r->complain_after_ns = io_now_ns(io) + COMPLAIN_NS;
@@ -230,6 +217,6 @@ void group_help_stranded(struct io *io, struct reconciler *r)
         if (raft_membership_is_voter(&members, ids[i]))
             help_voter(io, r, ids[i]);
         else
-            (void)remake(group, ids[i]); /* or at the next look */
+            (void)group_remake(group, ids[i], UINT64_MAX, WHY_STRANDED); /* or at the next look */
     }
 }

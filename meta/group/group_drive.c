@@ -288,30 +288,19 @@ void group_delete_replica(struct io *io, struct reconciler *r, struct group_driv
         drive->broken = true;
 }
 
-/* The directory that holds a drive's replica, and those that were put aside. */
-struct siblings {
-    char *parent;
-    char *prefix; /* of the names of those that were given up */
-    struct bytes names;
-};
-
-static void siblings_deinit(struct siblings *siblings)
+/* The names in `parent`, which holds a drive's replica and those that were put aside. */
+static enum err list_siblings(struct io *io, const char *parent, struct bytes *out_names)
 {
-    mem_free(siblings->parent);
-    mem_free(siblings->prefix);
-    bytes_deinit(&siblings->names);
+    enum err err = io_list_directory(io, parent, out_names);
+    return err == ERR_NOT_FOUND ? OK : err; /* a range has no directory on most drives */
 }
 
-static enum err list_siblings(struct io *io, const struct group_drive *drive, struct siblings *out)
+static bool is_given_up(const struct group_drive *drive, const char *name)
 {
     const char *slash = strrchr(drive->directory, '/');
-    out->parent = slash == NULL
-                      ? mem_format(".")
-                      : mem_format("%.*s", (int)(slash - drive->directory), drive->directory);
-    out->prefix = mem_format("%s." ASIDE_GONE "-", slash == NULL ? drive->directory : slash + 1);
-    out->names.max = NAMES_BYTES_MAX;
-    enum err err = io_list_directory(io, out->parent[0] == '\0' ? "/" : out->parent, &out->names);
-    return err == ERR_NOT_FOUND ? OK : err; /* a range has no directory on most drives */
+    AUTO_STRING prefix =
+        mem_format("%s." ASIDE_GONE "-", slash == NULL ? drive->directory : slash + 1);
+    return strncmp(name, prefix, strlen(prefix)) == 0;
 }
 
 /* What cannot be read counts as empty. */
@@ -333,13 +322,14 @@ static uint64_t measure_tree(struct io *io, const char *path, unsigned depth_lef
 
 uint64_t group_measure_closed(struct io *io, const struct group_drive *drive)
 {
-    AUTO_VALUE(siblings) siblings = {0};
+    AUTO_STRING parent = replica_path_parent(drive->directory);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
     uint64_t bytes = measure_tree(io, drive->directory, REPLICA_DEPTH_MAX);
-    if (list_siblings(io, drive, &siblings) != OK)
+    if (list_siblings(io, parent, &names) != OK)
         return bytes;
-    TEXT_LIST_EACH (name, &siblings.names) {
-        AUTO_STRING path = mem_format("%s/%s", siblings.parent, name);
-        if (strncmp(name, siblings.prefix, strlen(siblings.prefix)) == 0)
+    TEXT_LIST_EACH (name, &names) {
+        AUTO_STRING path = mem_format("%s/%s", parent, name);
+        if (is_given_up(drive, name))
             bytes += measure_tree(io, path, REPLICA_DEPTH_MAX);
     }
     return bytes;
@@ -348,16 +338,17 @@ uint64_t group_measure_closed(struct io *io, const struct group_drive *drive)
 /* Replicas put aside that no membership names, since all that are named run. */
 void group_clear_leftovers(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
-    AUTO_VALUE(siblings) siblings = {0};
-    if (list_siblings(io, drive, &siblings) != OK)
+    AUTO_STRING parent = replica_path_parent(drive->directory);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    if (list_siblings(io, parent, &names) != OK)
         return;
     AUTO_STRING unfinished = group_replacement_path(drive->directory);
-    TEXT_LIST_EACH (name, &siblings.names) {
-        AUTO_STRING path = mem_format("%s/%s", siblings.parent, name);
+    TEXT_LIST_EACH (name, &names) {
+        AUTO_STRING path = mem_format("%s/%s", parent, name);
         /* What cannot be removed now is removed after the next start. */
         if (strstr(name, "." ASIDE_REMOVED "-") != NULL)
             group_aside_sweep(io, r->group);
-        else if (strncmp(name, siblings.prefix, strlen(siblings.prefix)) == 0)
+        else if (is_given_up(drive, name))
             (void)group_aside_remove(io, r->group, drive->directory, path);
         else if (strcmp(path, unfinished) == 0)
             (void)io_remove_tree(io, path);

@@ -18,29 +18,14 @@
 
 static bool given_up(struct io *io, const struct group_drive *drive)
 {
-    for (unsigned i = 0; i < RECONCILE_TRIES_MAX; i++)
-        if (drive->tries_ns[i] == 0 || io_now_ns(io) - drive->tries_ns[i] >= RECONCILE_TRIES_NS)
-            return false;
-    return true;
+    return drive->tries_ns[0] != 0 && io_now_ns(io) - drive->tries_ns[0] < RECONCILE_TRIES_NS;
 }
 
-static void note_try(struct io *io, struct group_drive *drive)
+static void note_try(struct group_drive *drive, uint64_t begun_ns)
 {
-    unsigned oldest = 0;
     for (unsigned i = 1; i < RECONCILE_TRIES_MAX; i++)
-        if (drive->tries_ns[i] < drive->tries_ns[oldest])
-            oldest = i;
-    drive->tries_ns[oldest] = io_now_ns(io);
-}
-
-/* It was not the drive's fault. */
-static void forget_try(struct group_drive *drive)
-{
-    unsigned newest = 0;
-    for (unsigned i = 1; i < RECONCILE_TRIES_MAX; i++)
-        if (drive->tries_ns[i] > drive->tries_ns[newest])
-            newest = i;
-    drive->tries_ns[newest] = 0;
+        drive->tries_ns[i - 1] = drive->tries_ns[i];
+    drive->tries_ns[RECONCILE_TRIES_MAX - 1] = begun_ns;
 }
 
 bool group_drive_takes_replica(struct io *io, const struct reconciler *r,
@@ -207,11 +192,13 @@ static void retry_when_space_is_free(struct io *io, struct reconciler *r, struct
 
 void group_make_replica(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
-    note_try(io, drive);
+    uint64_t begun_ns = io_now_ns(io);
     if (group_reader(r->group) == NULL)
         r->group->forward.replica_is_new = r->group->hosts != NULL;
     bool has_source_failed = false;
     enum err err = group_use_copy(io, r, drive, make_from_copy, &has_source_failed);
+    if (err == OK || (err != ERR_NO_SPACE && !has_source_failed))
+        note_try(drive, begun_ns);
     drive->broken = err != OK;
     drive->joins = err == OK;
     if (err == OK) {
@@ -223,8 +210,6 @@ void group_make_replica(struct io *io, struct reconciler *r, struct group_drive 
     /* A full drive is not a failing one: it gets its replica soon after it has space again. */
     if (err == ERR_NO_SPACE)
         retry_when_space_is_free(io, r, drive);
-    if (err == ERR_NO_SPACE || has_source_failed)
-        forget_try(drive);
     drive->absent_until_ns = io_now_ns(io) + RECONCILE_AGAIN_MS * IO_NS_PER_MS;
     if (err != ERR_BUSY) /* the leader would lend to no other host either */
         r->declines_until_ns = io_now_ns(io) + RECONCILE_DECLINE_NS;

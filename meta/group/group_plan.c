@@ -127,3 +127,24 @@ struct plan_step plan_let_go(const struct plan_view *view)
     return change(view, &choice.members,
                   "the only voter continues without a learner that cannot append");
 }
+
+static bool does_without(const struct plan_view *view, uint64_t replica)
+{
+    const struct raft_membership *m = &view->membership;
+    uint32_t healthy = 0;
+    for (uint32_t i = 0; i < m->voter_count; i++) {
+        const struct plan_replica *voter = plan_find(view, m->voters[i]);
+        healthy += voter != NULL && voter->id != replica && voter->backs_commits && !voter->silent;
+    }
+    return m->voter_count >= 3 && healthy > m->voter_count / 2;
+}
+
+bool plan_may_give_up(const struct plan_view *view, uint64_t replica, bool successor_fits)
+{
+    if (raft_membership_is_voter(&view->membership, replica))
+        return successor_fits && does_without(view, replica);
+    /* The files of a sole voter's former learner are the only other copy. */
+    if (replica != 0 || raft_membership_has_sole_voter(&view->membership))
+        return successor_fits;
+    return does_without(view, 0);
+}

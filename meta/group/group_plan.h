@@ -25,16 +25,17 @@ struct plan_replica {
     uint64_t id;
     uint64_t host;
     bool runs;
-    bool silent;   /* its host is, for a while: runs, as far as is known */
-    bool stalled;  /* its host is online, but it cannot append (I701) */
-    bool unfit;    /* would hold up a sole voter if it became a learner now */
-    bool ready;    /* has nearly everything */
-    bool full;     /* is to leave its drive: that is full, or see group_preference.h */
-    bool joins;    /* was made to become a member */
-    bool leaving;  /* its host is being removed or is replicaless, so it must not vote */
-    bool overdue;  /* silent for so long that another host may take its place */
-    bool retiring; /* its host has been told to delete a replica that is no member */
-    bool ahead;    /* its host is online and reports a later term than the leader's */
+    bool silent;        /* its host is, for a while: runs, as far as is known */
+    bool stalled;       /* its host is online, but it cannot append (I701) */
+    bool unfit;         /* would hold up a sole voter if it became a learner now */
+    bool ready;         /* has nearly everything */
+    bool full;          /* is to leave its drive: that is full, or see group_preference.h */
+    bool joins;         /* was made to become a member */
+    bool leaving;       /* its host is being removed or is replicaless, so it must not vote */
+    bool overdue;       /* silent for so long that another host may take its place */
+    bool retiring;      /* its host has been told to delete a replica that is no member */
+    bool ahead;         /* its host is online and reports a later term than the leader's */
+    bool backs_commits; /* has all that is committed and can log more, unless it is silent */
     /* The zone and the rack of its host, the one that matters more first. 0: unknown. */
     uint8_t domains[2];
 };
@@ -163,3 +164,6 @@ struct plan_step plan_next(const struct plan_view *view);
 /* Before anything else, and while nothing is committed: a sole voter commits nothing without its
  * learners, so it lets go of those that are absent or lost. PLAN_CHANGE or PLAN_NOTHING. */
 struct plan_step plan_let_go(const struct plan_view *view);
+/* Whether the member `replica` may be given up before it has a successor or, if that is 0, whether
+ * a closed replica may be deleted (I76, I701). `successor_fits`: in the space that this frees. */
+bool plan_may_give_up(const struct plan_view *view, uint64_t replica, bool successor_fits);

@@ -146,49 +146,6 @@ static void note_returning(struct io *io, struct reconciler *r)
 
 /* --- what there is --- */
 
-static void look_at_drive(struct io *io, const struct reconciler *r,
-                          const struct group_drive *drive, struct plan_view *view)
-{
-    const struct meta_server *server = drive->server;
-    bool runs = server != NULL && !server->failed;
-    bool takes = group_drive_takes_replica(io, r, drive);
-    view->place |= takes && io_now_ns(io) >= drive->absent_until_ns;
-    view->drives_able += runs || drive->returns || takes ||
-                         (drive->listed && drive->usable && group_drive_in_use(r, drive));
-    if (!runs)
-        return;
-    struct host_replica described = group_describe_replica(r->group, server);
-    described.full = group_drive_sheds(drive); /* the other drives may be just as full */
-    assert(view->replica_count < PLAN_REPLICAS_MAX);
-    struct plan_replica *replica = &view->replicas[view->replica_count++];
-    *replica = group_judge_replica(r->group, &view->membership, &described);
-    replica->joins = drive->joins;
-}
-
-static void look(struct io *io, const struct reconciler *r,
-                 const struct raft_membership *membership, struct plan_view *out)
-{
-    const struct meta_server *leader = r->group->leader;
-    *out = (struct plan_view){.membership = *membership,
-                              .leader = leader->options.replica_id,
-                              .hosts = 1,
-                              .own_host = r->group->peers.own_host};
-    GROUP_DRIVE_EACH (drive, r)
-        look_at_drive(io, r, drive, out);
-    out->drives = group_voting_drives(r);
-    if (out->drives_able > out->drives && out->drives > 0)
-        out->drives_able = out->drives;
-    group_look_at_hosts(r->group, out);
-    out->hosts_leaving = out->hosts - meta_group_eligible_hosts(r->group);
-    if (out->hosts < r->options.hosts_min)
-        out->hosts = r->options.hosts_min;
-    group_mark_leaving(r->group, out);
-    if (r->group->range != NULL)
-        out->hints = r->group->range->hints;
-    if (group_avoids_host(r->group, out->hints.leader_host))
-        out->hints.leader_host = 0;
-}
-
 static void note_joined(struct reconciler *r, const struct raft_membership *membership)
 {
     GROUP_DRIVE_EACH (drive, r) {
@@ -314,7 +271,7 @@ static bool let_go_of_learners(struct io *io, struct reconciler *r)
         awaits_new_learner(io, r))
         return false;
     struct plan_view view;
-    look(io, r, raft_membership_get(leader->raft, NULL), &view);
+    group_look(r, &view);
     struct plan_step step = plan_let_go(&view);
     if (step.kind != PLAN_NOTHING)
         group_note_let_go(r, &view);
@@ -446,7 +403,7 @@ static bool follow_plan(struct io *io, struct reconciler *r)
     if (group_split_awaits_members(io, r->group))
         return false;
     note_joined(r, membership);
-    look(io, r, membership, &view);
+    group_look(r, &view);
     time_shrinking(io, r, &view);
     struct plan_status status = plan_assess(&view);
     leave_full_leader(r, &view);

@@ -45,12 +45,13 @@ struct group_drive {
     struct meta_server *server; /* or NULL */
     uint64_t again_ns;          /* not opened before */
     uint64_t absent_until_ns;   /* was not in its place: nothing is made there before */
-    uint64_t tries_ns[RECONCILE_TRIES_MAX];
-    uint64_t no_space_until_ns; /* it counts as full until then */
-    uint64_t busy_ns;           /* when it last became `busy` */
-    uint64_t closed_bytes;      /* of group_measure_closed; 0: not measured */
-    uint64_t copy_after_ns;     /* group_catch_up has failed, and pauses until then */
-    enum err copy_err;          /* with this, or OK if the source was at fault */
+    uint64_t
+        tries_ns[RECONCILE_TRIES_MAX]; /* that were its own fault or succeeded, the oldest first */
+    uint64_t no_space_until_ns;        /* it counts as full until then */
+    uint64_t busy_ns;                  /* when it last became `busy` */
+    uint64_t closed_bytes;             /* of group_measure_closed; 0: not measured */
+    uint64_t copy_after_ns;            /* group_catch_up has failed, and pauses until then */
+    enum err copy_err;                 /* with this, or OK if the source was at fault */
 };
 
 struct reconciler {

@@ -7,6 +7,8 @@
 #include "group_reconcile.h"
 #include "group_remote.h"
 #include "group_space.h"
+#include "group_view.h"
+#include "runtime/deadline.h"
 #include "server_core.h"
 
 #include <assert.h>
@@ -16,41 +18,17 @@
 #define REMAKE_PATIENCE_NS (5 * IO_NS_PER_S)
 #define WHY_FULL "a follower has too little space to free its drive"
 
-static bool leader_agrees(struct io *io, struct meta_group *group, uint64_t replica,
-                          uint64_t bytes_max)
+static enum err ask_leader(struct io *io, struct meta_group *group, uint64_t replica,
+                           uint64_t bytes_max)
 {
-    const struct group_host *host = group_leading_host(group);
-    if (host == NULL)
-        return false;
+    uint64_t host = 0;
+    TRY(group_find_leader(group, &host));
     AUTO_VALUE(bytes) fields = {.max = LOG_BLOCK_BYTES};
     AUTO_VALUE(remote_answer) answer = {0};
     encode_u64(&fields, replica);
     encode_varint(&fields, bytes_max);
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + HOST_SILENT_NS);
-    enum err err = group_ask(io, group, host->id, REMOTE_REMAKE, bytes_slice(&fields), &answer);
-    (void)io_set_deadline(io, former_ns);
-    return err == OK && answer.verdict == OK;
-}
-
-/* Without `replica`, a majority of the voters runs, has all that is committed and can log more. */
-static bool does_without(const struct meta_server *leader, const struct raft_membership *m,
-                         uint64_t replica)
-{
-    struct meta_voters voters;
-    struct raft_status status = group_raft_status(leader);
-    meta_group_voters(leader->group, &voters);
-    assert(voters.current.count == m->voter_count); /* and in the same order */
-    uint32_t healthy = 0;
-    for (uint32_t i = 0; i < m->voter_count; i++) {
-        uint64_t id = m->voters[i];
-        struct raft_progress_status progress;
-        bool has_all = raft_progress_get(leader->raft, id, &progress) == OK
-                           ? progress.match >= status.commit_index
-                           : id == leader->options.replica_id;
-        healthy += id != replica && has_all && voters.current.of[i].runs &&
-                   group_replica_space(leader->group, id) != SPACE_FOR_NOTHING;
-    }
-    return m->voter_count >= 3 && healthy > m->voter_count / 2;
+    SCOPED_DETACHED_TIMEOUT(io, HOST_SILENT_NS);
+    return group_request(io, group, host, REMOTE_REMAKE, bytes_slice(&fields), &answer);
 }
 
 /* On the leader: may `replica` be given up or, if it is 0, may a closed one be deleted? A new copy
@@ -66,12 +44,9 @@ static enum err check_remake(const struct meta_group *group, uint64_t replica, u
     if (group_settled_membership(group) == NULL &&
         (replica == 0 || !raft_membership_has_sole_voter(m)))
         return ERR_NOT_LEADER;
-    bool agrees =
-        fits && (!raft_membership_is_voter(m, replica) || does_without(leader, m, replica));
-    /* The files of a sole voter's former learner are the only other copy. */
-    if (replica == 0 && !raft_membership_has_sole_voter(m))
-        agrees = does_without(leader, m, 0);
-    return agrees ? OK : ERR_PRECONDITION;
+    struct plan_view view;
+    group_look(group->reconciler, &view);
+    return plan_may_give_up(&view, replica, fits) ? OK : ERR_PRECONDITION;
 }
 
 /* The largest store for whose sake a former learner of `closed_bytes` is deleted: one that fits in
@@ -92,9 +67,8 @@ bool group_does_without_closed(struct io *io, struct meta_group *group, struct g
     uint64_t bytes_max = drive->budget == NULL || drive->closed_bytes == 0
                              ? UINT64_MAX
                              : successor_bytes_max(drive->budget, drive->closed_bytes);
-    if (group_leads(group))
-        return check_remake(group, 0, bytes_max) == OK;
-    return group->replica_count == 0 && leader_agrees(io, group, 0, bytes_max);
+    return (group_leads(group) || group->replica_count == 0) &&
+           ask_leader(io, group, 0, bytes_max) == OK;
 }
 
 enum err group_remake(struct meta_group *group, uint64_t replica, uint64_t bytes_max,
@@ -147,15 +121,12 @@ void group_ask_for_remake(struct io *io, struct meta_group *group)
     gain_bytes = gain_bytes > cycle_bytes ? gain_bytes : cycle_bytes;
     if (server->store_bytes <= gain_bytes)
         return;
-    uint64_t replica = server->options.replica_id, bytes_max = server->store_bytes - gain_bytes;
-    if (!group_leads(group)) {
-        (void)leader_agrees(io, group, replica, bytes_max); /* the order comes with a heartbeat */
-        return;
-    }
     /* Beside drives with space, one that stays tight gets no copy, and its vote would be gone. */
     bool stays_tight = budget->free_bytes + server->store_bytes < 2 * budget->reserve_bytes;
-    if (space == SPACE_FOR_NOTHING || !stays_tight)
-        (void)group_remake(group, replica, bytes_max, WHY_FULL); /* or after the next pause */
+    if (group_leads(group) && space != SPACE_FOR_NOTHING && stays_tight)
+        return;
+    /* The order comes from the leader. If it refuses, it is asked again after the next pause. */
+    (void)ask_leader(io, group, server->options.replica_id, server->store_bytes - gain_bytes);
 }
 
 enum err group_serve_remake(struct io *io, struct meta_group *group, struct slice fields,
@@ -166,7 +137,7 @@ enum err group_serve_remake(struct io *io, struct meta_group *group, struct slic
     uint64_t replica = decode_u64(&decoder);
     uint64_t bytes_max = decode_varint(&decoder);
     TRY(decode_finish(&decoder, "remake request"));
-    if (group->hosts == NULL)
+    if (group->reconciler == NULL)
         return ERR_NOT_LEADER;
     return replica != 0 ? group_remake(group, replica, bytes_max, WHY_FULL)
                         : check_remake(group, 0, bytes_max);

@@ -4,7 +4,10 @@
 #include "base/compare.h"
 #include "group_hosts.h"
 #include "group_leaving.h"
+#include "group_preference.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
+#include "group_slow.h"
 #include "group_space.h"
 #include "server_core.h"
 
@@ -55,9 +58,19 @@ static bool is_unfit(const struct meta_group *group, const struct host_replica *
            (replica->id == r->let_go.replica && io_now_ns(group->home) < r->let_go.until_ns);
 }
 
-struct plan_replica group_judge_replica(const struct meta_group *group,
-                                        const struct raft_membership *membership,
-                                        const struct host_replica *replica)
+static bool backs_commits(const struct meta_server *leader, const struct host_replica *replica)
+{
+    struct raft_progress_status progress;
+    bool has_all = raft_progress_get(leader->raft, replica->id, &progress) == OK
+                       ? progress.match >= group_raft_status(leader).commit_index
+                       : replica->id == leader->options.replica_id;
+    return has_all && !replica->hangs && replica->space != SPACE_FOR_NOTHING;
+}
+
+/* From what its host says of it. `host` is the leader's. */
+static struct plan_replica judge_replica(const struct meta_group *group,
+                                         const struct raft_membership *membership,
+                                         const struct host_replica *replica)
 {
     return (struct plan_replica){.id = replica->id,
                                  .host = group->peers.own_host,
@@ -65,6 +78,7 @@ struct plan_replica group_judge_replica(const struct meta_group *group,
                                  .stalled = is_stalled(group->leader, membership, replica),
                                  .unfit = is_unfit(group, replica),
                                  .ready = group_keeps_up(group->leader, replica->id),
+                                 .backs_commits = backs_commits(group->leader, replica),
                                  .full = replica->full};
 }
 
@@ -78,7 +92,7 @@ static void add_replica(const struct meta_group *group, struct group_host *host,
     if (view->replica_count == PLAN_REPLICAS_MAX)
         return;
     struct plan_replica *replica = &view->replicas[view->replica_count++];
-    *replica = group_judge_replica(group, &view->membership, reported);
+    *replica = judge_replica(group, &view->membership, reported);
     replica->host = host->id;
     replica->runs = silent_ns < HOST_OUT_NS;
     replica->silent = !group_host_is_here(group, host);
@@ -130,7 +144,7 @@ static void add_spare(const struct meta_group *group, struct group_host *host,
     locate(group, host->id, spare->domains);
 }
 
-void group_look_at_hosts(const struct meta_group *group, struct plan_view *view)
+static void look_at_hosts(const struct meta_group *group, struct plan_view *view)
 {
     if (group->hosts == NULL)
         return;
@@ -143,6 +157,50 @@ void group_look_at_hosts(const struct meta_group *group, struct plan_view *view)
     add_unheard(group, view);
     for (uint32_t i = 0; i < view->replica_count; i++)
         locate(group, view->replicas[i].host, view->replicas[i].domains);
+}
+
+/* --- the whole --- */
+
+static void look_at_drive(struct io *io, const struct reconciler *r,
+                          const struct group_drive *drive, struct plan_view *view)
+{
+    const struct meta_server *server = drive->server;
+    bool runs = server != NULL && !server->failed;
+    bool takes = group_drive_takes_replica(io, r, drive);
+    view->place |= takes && io_now_ns(io) >= drive->absent_until_ns;
+    view->drives_able += runs || drive->returns || takes ||
+                         (drive->listed && drive->usable && group_drive_in_use(r, drive));
+    if (!runs)
+        return;
+    struct host_replica described = group_describe_replica(r->group, server);
+    described.full = group_drive_sheds(drive); /* the other drives may be just as full */
+    assert(view->replica_count < PLAN_REPLICAS_MAX);
+    struct plan_replica *replica = &view->replicas[view->replica_count++];
+    *replica = judge_replica(r->group, &view->membership, &described);
+    replica->joins = drive->joins;
+}
+
+void group_look(const struct reconciler *r, struct plan_view *out)
+{
+    const struct meta_server *leader = r->group->leader;
+    *out = (struct plan_view){.membership = *raft_membership_get(leader->raft, NULL),
+                              .leader = leader->options.replica_id,
+                              .hosts = 1,
+                              .own_host = r->group->peers.own_host};
+    GROUP_DRIVE_EACH (drive, r)
+        look_at_drive(r->group->home, r, drive, out);
+    out->drives = group_voting_drives(r);
+    if (out->drives_able > out->drives && out->drives > 0)
+        out->drives_able = out->drives;
+    look_at_hosts(r->group, out);
+    out->hosts_leaving = out->hosts - meta_group_eligible_hosts(r->group);
+    if (out->hosts < r->options.hosts_min)
+        out->hosts = r->options.hosts_min;
+    group_mark_leaving(r->group, out);
+    if (r->group->range != NULL)
+        out->hints = r->group->range->hints;
+    if (group_avoids_host(r->group, out->hints.leader_host))
+        out->hints.leader_host = 0;
 }
 
 static bool is_invited(const struct meta_group *group, const struct plan_view *view,

@@ -143,66 +143,69 @@ static void list_paths(struct io *io, struct meta_group *root, bool only_removed
 
 /* --- reading one --- */
 
-struct opening {
-    struct aside_store store;
-    struct aside_replica *replica;
-    struct kv_provider *provider;
-    struct state *state;
-    uint64_t kept_term;
-};
-
 static enum err open_store(struct lane *lane, void *argument)
 {
-    struct opening *opening = argument;
-    struct aside_replica *replica = opening->replica;
-    AUTO_STRING path = server_store_path(replica->directory, replica->source.replica_id);
-    TRY(kv_open(opening->provider, lane, path, &(struct kv_options){0}, &opening->store.kv));
-    TRY(state_open(lane, opening->store.kv, &opening->state));
-    TRY(state_kept_term(lane, opening->state, &opening->kept_term));
-    if (replica->is_usable)
-        return OK; /* it is described already */
-    replica->store_bytes = kv_disk_bytes(opening->store.kv);
-    replica->source.tick_ms = state_position(opening->state).tick_ms;
-    return state_source_range(lane, opening->state, &replica->source.range);
+    struct stopped_store *store = argument;
+    AUTO_STRING path = server_store_path(store->directory, store->replica_id);
+    TRY(kv_open(store->provider, lane, path, &(struct kv_options){0}, &store->kv));
+    TRY(state_open(lane, store->kv, &store->state));
+    TRY(state_kept_term(lane, store->state, &store->kept_term));
+    return state_source_range(lane, store->state, &store->range);
+}
+
+enum err stopped_store_open(struct io *io, struct stopped_store *store)
+{
+    TRY(lane_new(io, "meta-aside", 1, &store->lane));
+    return lane_try(io, store->lane, open_store, store);
+}
+
+void stopped_store_deinit(struct stopped_store *store)
+{
+    lane_free(store->lane);
+    state_free(store->state);
+    kv_close(store->kv);
 }
 
 /* ERR_MISMATCH: a root with entries that a recovery has given up belongs to another history. */
-static enum err open_replica(struct io *io, const struct meta_group *root, struct opening *opening)
+static enum err read_replica(struct io *io, const struct meta_group *root,
+                             struct aside_replica *replica, aside_fn *use, void *context)
 {
-    struct aside_replica *replica = opening->replica;
-    const struct meta_offline_log *log = &opening->store.log.found;
     const struct reconciler *r = root->reconciler;
-    TRY(offline_log_load(io, replica->directory, &opening->store.log));
+    AUTO_VALUE(offline_log) loaded = {0};
+    const struct meta_offline_log *log = &loaded.found;
+    TRY(offline_log_load(io, replica->directory, &loaded));
     if (log->replica_id != replica->source.replica_id ||
         memcmp(log->cluster_id, r->options.cluster_id, sizeof log->cluster_id) != 0)
         return ERR_CORRUPT;
-    TRY(lane_new(io, "meta-aside", 1, &opening->store.lane));
-    enum err err = lane_try(io, opening->store.lane, open_store, opening);
+    AUTO_VALUE(stopped_store)
+    store = {
+        .provider = r->options.kv, .directory = replica->directory, .replica_id = log->replica_id};
+    enum err err = stopped_store_open(io, &store);
     TRY(err == ERR_NOT_FOUND ? ERR_CORRUPT : err);
-    struct meta_position last = group_source_reach(log, opening->state);
-    struct state_position stored = state_position(opening->state);
+    struct meta_position last = group_source_reach(log, store.state);
+    struct state_position stored = state_position(store.state);
+    if (!replica->is_usable) { /* otherwise it is described already */
+        replica->store_bytes = kv_disk_bytes(store.kv);
+        replica->source.tick_ms = stored.tick_ms;
+        replica->source.range = store.range;
+    }
     replica->source.last = last;
     replica->source.stored = (struct meta_position){stored.term, stored.index};
     replica->source.is_damaged = log->damage_file[0] != '\0';
-    group_source_date_kept_rows(root, opening->kept_term, &replica->source);
+    group_source_date_kept_rows(root, store.kept_term, &replica->source);
     if (log->group_id == META_ROOT_GROUP &&
         meta_incarnation_lacks(&r->incarnation, last.term, last.index))
         return ERR_MISMATCH;
-    return last.index > 0 && stored.index <= last.index ? OK : ERR_CORRUPT;
+    if (last.index == 0 || stored.index > last.index)
+        return ERR_CORRUPT;
+    return use == NULL ? OK : use(io, &loaded, &store, context);
 }
 
 enum err group_aside_read(struct io *io, struct meta_group *root, struct aside_replica *replica,
                           aside_fn *use, void *context)
 {
-    struct opening opening = {.replica = replica, .provider = root->reconciler->options.kv};
     TRY(fiber_mutex_lock(io, &root->ranges->asides.mutex));
-    enum err err = open_replica(io, root, &opening);
-    if (err == OK && use != NULL)
-        err = use(io, &opening.store, context);
-    lane_free(opening.store.lane);
-    state_free(opening.state);
-    kv_close(opening.store.kv);
-    offline_log_deinit(&opening.store.log);
+    enum err err = read_replica(io, root, replica, use, context);
     if (err == OK || err == ERR_CORRUPT) {
         replica->is_usable = err == OK;
         replica->is_corrupt = err != OK;

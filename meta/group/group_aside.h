@@ -8,6 +8,7 @@
 #include "offline_log.h"
 #include "runtime/sync.h"
 
+struct kv_provider;
 struct meta_group;
 struct state;
 
@@ -41,12 +42,23 @@ enum err group_aside_add_damaged(struct io *io, struct meta_group *root,
 struct aside_replica *group_aside_find(const struct meta_group *root,
                                        const struct range_source *source);
 
-struct aside_store {
-    struct offline_log log;
+/* The store of a replica that does not run. The caller fills in the first three fields. */
+struct stopped_store {
+    struct kv_provider *provider;
+    const char *directory;
+    uint64_t replica_id;
     struct lane *lane;
     struct kv *kv;
+    struct state *state;
+    struct key_range range;
+    uint64_t kept_term;
 };
-typedef enum err aside_fn(struct io *io, const struct aside_store *store, void *context);
+/* Follow it with stopped_store_deinit, also after an error. */
+enum err stopped_store_open(struct io *io, struct stopped_store *store);
+void stopped_store_deinit(struct stopped_store *store);
+
+typedef enum err aside_fn(struct io *io, const struct offline_log *log,
+                          const struct stopped_store *store, void *context);
 /* Open the replica for the duration of `use`. After ERR_CORRUPT it is no longer listed. */
 enum err group_aside_read(struct io *io, struct meta_group *root, struct aside_replica *replica,
                           aside_fn *use, void *context);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "runtime/deadline.h"
 #include "server_core.h"
@@ -158,11 +159,25 @@ enum err group_serve_lend_end(struct io *io, struct meta_group *group, struct sl
 
 /* --- the borrower --- */
 
+struct request {
+    uint64_t host;
+    enum remote_kind kind;
+    struct slice fields;
+    struct remote_answer *answer;
+};
+
+static enum err request_at_home(struct io *io, struct meta_group *group, void *context)
+{
+    const struct request *request = context;
+    SCOPED_DETACHED_TIMEOUT(io, BORROW_NS);
+    return group_request(io, group, request->host, request->kind, request->fields, request->answer);
+}
+
 static enum err borrow(struct io *io, struct group_copy *copy, enum remote_kind kind,
                        struct slice fields, struct remote_answer *answer)
 {
-    SCOPED_DETACHED_TIMEOUT(io, BORROW_NS);
-    copy->source_err = group_request(io, copy->group, copy->host, kind, fields, answer);
+    struct request request = {copy->host, kind, fields, answer};
+    copy->source_err = group_visit(io, copy->group, request_at_home, &request);
     return copy->source_err;
 }
 

@@ -12,7 +12,7 @@ void group_lend_expire(struct io *io, struct meta_group *group);
 void group_lend_end(struct meta_group *group, const struct meta_server *server);
 
 /* --- the borrower --- */
-/* Of the leader, on whichever host. */
+/* Of the leader, on whichever host. From the group's home; the copy is then used on any reactor. */
 enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_group *group);
 enum err group_borrow_next(struct io *io, struct group_copy *copy, struct bytes *out_rows,
                            bool *out_ended);

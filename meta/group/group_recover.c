@@ -5,7 +5,6 @@
 #include "base/text_list.h"
 #include "group_aside.h"
 #include "group_copy.h"
-#include "group_lane.h"
 #include "group_reconcile.h"
 #include "group_replace.h"
 #include "group_sources.h"
@@ -15,14 +14,13 @@
 #include "meta/offline.h"
 #include "replica_path.h"
 #include "server_core.h"
-#include "state_range_recovery.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { COPY_THREADS = 2, NAMES_BYTES_MAX = 1 << 20 };
+enum { NAMES_BYTES_MAX = 1 << 20 };
 
 struct recovery {
     const struct meta_recover_options *options;
@@ -126,45 +124,12 @@ static bool choose_furthest(struct recovery *recovery)
 
 /* --- a replica from its store alone --- */
 
-struct store {
-    struct lane *lane, *read_lane;
-    struct kv *kv;
-    struct state *state;
-    struct key_range range;
-    const char *path;
-    struct kv_provider *provider;
-};
-
-static void store_deinit(struct store *store)
-{
-    state_free(store->state);
-    kv_close(store->kv);
-    lane_free(store->read_lane);
-    lane_free(store->lane);
-}
-
-static enum err open_on_lane(struct lane *lane, void *argument)
-{
-    struct store *store = argument;
-    struct kv_options options = {.create = false};
-    TRY(kv_open(store->provider, lane, store->path, &options, &store->kv));
-    TRY(state_open(lane, store->kv, &store->state));
-    return state_source_range(lane, store->state, &store->range);
-}
-
-static enum err store_open(struct io *io, struct store *store)
-{
-    TRY(lane_new(io, "recover", 1, &store->lane));
-    TRY(lane_new(io, "recover-read", COPY_THREADS, &store->read_lane));
-    return lane_try(io, store->lane, open_on_lane, store);
-}
-
 enum err meta_replica_verify(struct io *io, struct kv_provider *kv, const char *directory,
                              const struct meta_offline_log *log, struct range_source *source)
 {
-    AUTO_STRING path = server_store_path(directory, log->replica_id);
-    AUTO_VALUE(store) store = {.path = path, .provider = kv};
-    enum err err = store_open(io, &store);
+    AUTO_VALUE(stopped_store)
+    store = {.provider = kv, .directory = directory, .replica_id = log->replica_id};
+    enum err err = stopped_store_open(io, &store);
     TRY(err == ERR_NOT_FOUND || err == ERR_IO ? ERR_CORRUPT : err);
     struct state_position stored = state_position(store.state);
     source->stored = (struct meta_position){stored.term, stored.index};
@@ -197,7 +162,7 @@ static enum err verify_stores(struct io *io, struct recovery *recovery)
 }
 
 static enum err make_from_store(struct io *io, const struct recovery *recovery,
-                                const struct survey_replica *replica, struct store *store,
+                                const struct survey_replica *replica, struct stopped_store *store,
                                 const char *directory, uint64_t id)
 {
     AUTO(metrics) metrics = metrics_new();
@@ -210,7 +175,7 @@ static enum err make_from_store(struct io *io, const struct recovery *recovery,
                                           .kv = recovery->options->kv,
                                           .metrics = metrics};
     memcpy(options.cluster_id, replica->log.found.cluster_id, sizeof options.cluster_id);
-    enum err err = group_copy_begin(io, &copy, store->lane, store->state, store->read_lane);
+    enum err err = group_copy_begin(io, &copy, store->lane, store->state, store->lane);
     if (err == OK)
         err = server_build_replica(io, &options, &(struct server_seams){.seed = &copy.seed});
     group_copy_end(io, &copy);
@@ -220,7 +185,8 @@ static enum err make_from_store(struct io *io, const struct recovery *recovery,
 /* The store or the tail goes further than what is left of the log: a new replica is made from them,
  * under a new id, and takes the place of the old one. The old logs stay as they are. */
 static enum err recover_from_store(struct io *io, struct recovery *recovery,
-                                   const struct survey_replica *replica, struct store *store)
+                                   const struct survey_replica *replica,
+                                   struct stopped_store *store)
 {
     const struct meta_recover_options *options = recovery->options;
     AUTO_STRING directory = group_replacement_path(replica->directory);
@@ -241,9 +207,11 @@ static enum err recover_from_store(struct io *io, struct recovery *recovery,
 static enum err recover_damaged(struct io *io, struct recovery *recovery)
 {
     const struct survey_replica *replica = &recovery->survey.replicas[recovery->survey.best];
-    AUTO_STRING path = server_store_path(replica->directory, replica->log.found.replica_id);
-    AUTO_VALUE(store) store = {.path = path, .provider = recovery->options->kv};
-    TRY(store_open(io, &store));
+    AUTO_VALUE(stopped_store)
+    store = {.provider = recovery->options->kv,
+             .directory = replica->directory,
+             .replica_id = replica->log.found.replica_id};
+    TRY(stopped_store_open(io, &store));
     if (recovery->survey.tail != NULL)
         return recover_from_store(io, recovery, replica, &store);
     struct state_position position = state_position(store.state);
@@ -567,12 +535,8 @@ static enum err run(struct io *io, const struct meta_recover_options *options,
 {
     assert(options->count > 0);
     assert(options->count <= META_DRIVES_MAX);
-    struct recovery *recovery = mem_new(struct recovery);
-    recovery->options = options;
-    enum err err = command(io, recovery);
-    recovery_deinit(recovery);
-    mem_free(recovery);
-    return err;
+    AUTO_VALUE(recovery) recovery = {.options = options};
+    return command(io, &recovery);
 }
 
 enum err meta_recover(struct io *io, const struct meta_recover_options *options)

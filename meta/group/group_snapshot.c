@@ -6,7 +6,6 @@
 #include "group_reactor.h"
 #include "group_reconcile.h"
 #include "rows.h"
-#include "runtime/visit.h"
 
 #include <assert.h>
 
@@ -14,7 +13,6 @@ static_assert(COPY_BATCH_BYTES + COPY_LENGTHS_BYTES + ROW_KEY_BYTES_MAX + ROW_VA
               META_ROWS_BYTES_MAX);
 
 struct group_snapshot {
-    struct io *home; /* of the group; the copy is used only there */
     struct group_copy copy;
     struct meta_incarnation incarnation;
 };
@@ -27,30 +25,11 @@ static enum err begin_copy(struct io *io, struct meta_group *group, void *contex
     return OK;
 }
 
-struct batch {
-    struct group_copy *copy;
-    struct bytes *rows;
-    bool has_ended;
-};
-
-static enum err read_batch(struct io *io, void *argument)
-{
-    struct batch *batch = argument;
-    return group_borrow_next(io, batch->copy, batch->rows, &batch->has_ended);
-}
-
-static enum err end_copy(struct io *io, void *copy)
-{
-    group_copy_end(io, copy);
-    return OK;
-}
-
 enum err group_snapshot_open(struct io *io, struct meta_group *group,
                              struct meta_snapshot_info *out_info,
                              struct group_snapshot **out_snapshot)
 {
     struct group_snapshot *snapshot = mem_new(struct group_snapshot);
-    snapshot->home = group->home;
     enum err err = group_visit(io, group, begin_copy, snapshot);
     if (err != OK) {
         group_snapshot_close(io, snapshot);
@@ -69,15 +48,13 @@ enum err group_snapshot_open(struct io *io, struct meta_group *group,
 enum err group_snapshot_next(struct io *io, struct group_snapshot *snapshot, struct bytes *out_rows,
                              bool *out_ended)
 {
-    struct batch batch = {.copy = &snapshot->copy, .rows = out_rows};
-    TRY(io_visit(io, snapshot->home, read_batch, &batch));
-    *out_ended = batch.has_ended;
+    TRY(group_borrow_next(io, &snapshot->copy, out_rows, out_ended));
     return out_rows->overflow ? FAIL(ERR_LIMIT, "a batch of the snapshot is too large") : OK;
 }
 
 void group_snapshot_close(struct io *io, struct group_snapshot *snapshot)
 {
     if (snapshot != NULL)
-        (void)io_visit(io, snapshot->home, end_copy, &snapshot->copy); /* it cannot fail */
+        group_copy_end(io, &snapshot->copy);
     mem_free(snapshot);
 }

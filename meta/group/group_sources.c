@@ -232,9 +232,10 @@ static enum err verify_running(struct io *io, struct meta_server *server, void *
     return err;
 }
 
-static enum err verify_aside(struct io *io, const struct aside_store *store, void *context)
+static enum err verify_aside(struct io *io, const struct offline_log *log,
+                             const struct stopped_store *store, void *context)
 {
-    (void)context;
+    (void)log, (void)context;
     return group_source_verify_store(io, store->lane, store->kv);
 }
 

@@ -354,10 +354,11 @@ static enum err create_at_source(struct io *io, struct meta_server *source, void
     return err;
 }
 
-static enum err create_from_aside(struct io *io, const struct aside_store *store, void *context)
+static enum err create_from_aside(struct io *io, const struct offline_log *log,
+                                  const struct stopped_store *store, void *context)
 {
     struct successor *successor = context;
-    successor->aside_log = &store->log;
+    successor->aside_log = log;
     copy_reader_init(&successor->copy.reader, store->lane, store->kv, NULL);
     enum err err = create(io, successor->root, successor);
     copy_reader_deinit(&successor->copy.reader);

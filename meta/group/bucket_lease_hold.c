@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "bucket_epoch.h"
-#include "group_hosts.h"
 #include "group_reactor.h"
 #include "runtime/boot_clock.h"
 

@@ -2,7 +2,6 @@
  *
  * A call lies on its caller's stack and the caller waits until it is answered, whatever happens
  * to its fiber: it is answered at its deadline or at the end of the group. */
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/request_notes.h"
 #include "group_core.h"

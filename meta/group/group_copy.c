@@ -2,7 +2,6 @@
 #include "group_copy.h"
 #include "backup_rows.h"
 #include "base/hash.h"
-#include "base/mem.h"
 #include "group_core.h"
 #include "group_lane.h"
 #include "group_lend.h"

@@ -1,12 +1,11 @@
 /* What arrives from other hosts: their messages to replicas here, and their groups' requests. */
 #include "base/encode.h"
-#include "base/log.h"
 #include "bucket_lease.h"
 #include "group_catch_up.h"
 #include "group_compare.h"
 #include "group_core.h"
 #include "group_envelope.h"
-#include "group_hosts.h"
+#include "group_heartbeat.h"
 #include "group_lend.h"
 #include "group_query.h"
 #include "group_ranges.h"

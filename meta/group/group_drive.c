@@ -14,8 +14,6 @@
 #include "meta/offline.h"
 #include "offline_log.h"
 #include "server_core.h"
-#include <assert.h>
-#include <inttypes.h>
 #include <string.h>
 
 enum {

@@ -2,11 +2,9 @@
 #include "group_envelope.h"
 
 #include "base/mem.h"
-#include "group_hosts.h"
 #include "group_ranges.h"
 #include "runtime/visit.h"
 
-#include <assert.h>
 #include <inttypes.h>
 
 enum { ENVELOPE_BYTES_MAX = 1 + 10, BATCH_DELAY_MS = 1 };

@@ -2,7 +2,6 @@
 #include "group_fence.h"
 
 #include "base/log.h"
-#include "base/mem.h"
 #include "bucket_lease.h"
 #include "group_core.h"
 #include "group_hosts.h"

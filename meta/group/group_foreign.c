@@ -5,7 +5,6 @@
 #include "group_remote.h"
 #include "group_space.h"
 #include "server_core.h"
-#include <assert.h>
 
 enum { ENTRY_HEADER_BYTES_MAX = 64 };
 

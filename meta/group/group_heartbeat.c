@@ -1,10 +1,8 @@
 /* See group_heartbeat.h. */
 #include "group_heartbeat.h"
 
-#include "base/log.h"
 #include "group_holds.h"
 #include "group_hosts.h"
-#include "group_ranges.h"
 #include "group_reconcile.h"
 #include "group_remote.h"
 #include "group_space.h"

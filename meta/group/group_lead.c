@@ -17,7 +17,6 @@
  * a later read sees. On a single host, group_survivor.c may put another replica in L's place. */
 #include "base/compare.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "bucket_lease.h"
 #include "group_compare.h"
 #include "group_core.h"

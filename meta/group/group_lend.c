@@ -1,6 +1,5 @@
 /* See group_lend.h. */
 #include "group_lend.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "group_core.h"
 #include "group_hosts.h"

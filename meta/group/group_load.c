@@ -6,7 +6,6 @@
 
 #include <assert.h>
 #include <pthread.h>
-#include <stdlib.h>
 
 enum {
     SAMPLE_ONE_IN = 8,

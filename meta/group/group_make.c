@@ -9,7 +9,6 @@
 #include "group_remake.h"
 #include "group_split.h"
 #include "server_core.h"
-#include <assert.h>
 #include <inttypes.h>
 
 #define SWEEP_NS (5 * IO_NS_PER_S) /* allowed for the deletion of a replica */

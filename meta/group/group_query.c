@@ -1,16 +1,12 @@
 /* The side of group_query.h that asks. */
 #include "group_query.h"
 
-#include "base/mem.h"
 #include "group_hosts.h"
-#include "group_ranges.h"
 #include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_space.h"
 #include "runtime/deadline.h"
 #include "server_core.h"
-
-#include <assert.h>
 
 enum { BATCH_BYTES_MAX = 256 << 10 }; /* before its last query */
 static_assert(BATCH_BYTES_MAX + QUERY_REQUEST_BYTES_MAX + 1024 <= META_REQUEST_BYTES_MAX);

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "group_envelope.h"
-#include "group_hosts.h"
 #include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_retire.h"

@@ -19,7 +19,6 @@
 #include "group_voters.h"
 #include "runtime/visit.h"
 #include "server_core.h"
-#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,6 +1,5 @@
 /* `shale meta recover`: one replica goes on alone; `shale meta set-aside`: none does. See
  * meta/group.h. */
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "group_aside.h"

@@ -1,7 +1,6 @@
 /* Requests to other hosts; see group_remote.h. group_dispatch.c serves them. */
 #include "group_remote.h"
 #include "base/encode.h"
-#include "base/log.h"
 #include <assert.h>
 
 bool remote_request_is(struct slice request, enum remote_kind kind)

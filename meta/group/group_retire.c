@@ -13,8 +13,6 @@
 #include "runtime/deadline.h"
 #include "server_core.h"
 
-#include <inttypes.h>
-
 /* An early renewal delays its caller by at most so long, and the next one begins no sooner. */
 #define EARLY_RENEWAL_NS (250 * IO_NS_PER_MS)
 

@@ -8,7 +8,6 @@
 #include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_space.h"
-#include "group_voters.h"
 #include "server_core.h"
 
 /* A transfer blocks proposals for up to an election timeout, so failed ones are not chained. */

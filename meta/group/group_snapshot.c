@@ -7,8 +7,6 @@
 #include "group_reconcile.h"
 #include "rows.h"
 
-#include <assert.h>
-
 static_assert(COPY_BATCH_BYTES + COPY_LENGTHS_BYTES + ROW_KEY_BYTES_MAX + ROW_VALUE_BYTES_MAX <=
               META_ROWS_BYTES_MAX);
 

@@ -11,7 +11,6 @@
 #include "group_reconcile.h"
 #include "server_core.h"
 #include "state_range_recovery.h"
-#include "state_split.h"
 
 #define OPEN_WAIT_NS (10 * IO_NS_PER_S)
 enum { POLL_MS = 20 };

@@ -7,7 +7,6 @@
 #include "group_load.h"
 #include "group_ranges.h"
 #include "group_reactor.h"
-#include "group_space.h"
 #include "group_survivor.h"
 #include "replica_path.h"
 #include "runtime/visit.h"
@@ -15,7 +14,6 @@
 #include "state_split.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <string.h>
 
 /* --- the parent's leader --- */

@@ -8,7 +8,6 @@
 #include "meta/group.h"
 #include <assert.h>
 #include <inttypes.h>
-#include <stdio.h>
 
 /* --- reading --- */
 

@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
-#include "group_leaving.h"
 #include "group_preference.h"
 #include "group_ranges.h"
 #include "group_reactor.h"

@@ -13,8 +13,8 @@ enum err group_visit(struct io *io, struct meta_group *group, group_visit_fn *fn
 /* The same as a call, for which a stop waits. ERR_CLOSED: it did not run. */
 enum err group_call_at_home(struct io *io, struct meta_group *group, group_visit_fn *fn,
                             void *context);
-/* group_visit for the root and each of its ranges, one at a time and in no particular order. Ends at
- * the first error. */
+/* group_visit for the root and each of its ranges, one at a time and in no particular order. Ends
+ * at the first error. */
 enum err group_visit_all(struct io *io, struct meta_group *root, group_visit_fn *fn, void *context);
 /* From the root's home, without waiting: run `fn` on the range's, after everything that was sent
  * there earlier and before the range is freed. `fn` must not wait. */

@@ -9,10 +9,14 @@
 #include "meta/features.h"
 #include "server_core.h"
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -397,6 +401,55 @@ static void a_power_cut_during_the_copy_loses_no_voter_and_no_write(void **state
     run_story_seeds(catch_up_until_cut, 3, POWER_CUTS);
 }
 
+/* --- the assertions of a group --- */
+
+static void miscount_proposals(struct io *io, struct world *world)
+{
+    begin(io, world, 1);
+    world->hosts[1].attached->outstanding_bytes++;
+    CHECK(world, io_sleep_ms(io, 2 * RECONCILE_IDLE_MS) == OK);
+}
+
+static void forget_a_replica(struct io *io, struct world *world)
+{
+    begin(io, world, 3);
+    drive_at(&world->hosts[1], 2)->server = NULL;
+    drive_at(&world->hosts[1], 2)->usable = false;
+    CHECK(world, io_sleep_ms(io, 2 * RECONCILE_IDLE_MS) == OK);
+}
+
+/* A failed CHECK aborts too, so the message has to name the function. */
+static void assert_aborts_in(void (*story)(struct io *io, struct world *world),
+                             const char *function)
+{
+    int ends[2];
+    assert_int_equal(pipe(ends), 0);
+    pid_t child = fork();
+    if (child == 0) {
+        if (setrlimit(RLIMIT_CORE, &(struct rlimit){0}) == 0 && dup2(ends[1], STDERR_FILENO) >= 0)
+            run_story(story, 1);
+        _exit(0);
+    }
+    close(ends[1]);
+    char message[1 << 16] = "";
+    size_t bytes = 0;
+    for (ssize_t got; (got = read(ends[0], message + bytes, sizeof message - 1 - bytes)) > 0;)
+        bytes += (size_t)got;
+    close(ends[0]);
+    int status;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFSIGNALED(status));
+    assert_int_equal(WTERMSIG(status), SIGABRT);
+    assert_non_null(strstr(message, function));
+}
+
+static void a_broken_invariant_of_a_group_ends_the_simulation(void **state)
+{
+    (void)state;
+    assert_aborts_in(miscount_proposals, "assert_proposals_valid");
+    assert_aborts_in(forget_a_replica, "assert_drives_valid");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -407,6 +460,7 @@ int main(void)
         cmocka_unit_test(a_voter_without_room_for_a_copy_is_replaced_by_a_majority),
         cmocka_unit_test(a_lagging_drive_completes_the_majority_of_a_single_host),
         cmocka_unit_test(a_power_cut_during_the_copy_loses_no_voter_and_no_write),
+        cmocka_unit_test(a_broken_invariant_of_a_group_ends_the_simulation),
     };
     log_set_level(getenv("SHALE_TEST") != NULL ? LOG_INFO : LOG_ERROR);
     cmocka_set_test_filter(getenv("SHALE_TEST")); /* NULL: all */

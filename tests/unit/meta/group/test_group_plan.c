@@ -610,6 +610,34 @@ static void every_plan_ends_safely_after_any_two_faults(void **state)
     }
 }
 
+static void a_voter_is_given_up_only_if_a_majority_without_it_commits(void **state)
+{
+    (void)state;
+    struct plan_view view = begin(3);
+    carry_out(&view);
+    view.replicas[0].backs_commits = view.replicas[2].backs_commits = true;
+    assert_true(plan_may_give_up(&view, 11, true));
+    assert_false(plan_may_give_up(&view, 11, false));
+    assert_false(plan_may_give_up(&view, 12, true));
+    assert_true(plan_may_give_up(&view, 0, false)); /* the others have everything */
+    view.replicas[2].silent = true;
+    assert_false(plan_may_give_up(&view, 11, true));
+    assert_false(plan_may_give_up(&view, 0, true));
+}
+
+static void the_second_copy_of_a_sole_voter_is_given_up_only_for_one_that_fits(void **state)
+{
+    (void)state;
+    struct plan_view view = begin(2);
+    carry_out(&view);
+    view.replicas[0].backs_commits = true;
+    assert_false(plan_may_give_up(&view, 10, true));
+    for (unsigned fits = 0; fits < 2; fits++) {
+        assert_int_equal(plan_may_give_up(&view, 11, fits), fits);
+        assert_int_equal(plan_may_give_up(&view, 0, fits), fits);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -626,6 +654,8 @@ int main(void)
         cmocka_unit_test(an_unknown_location_is_no_reason_to_become_a_voter),
         cmocka_unit_test(a_voter_leaves_a_full_host_for_one_that_is_online),
         cmocka_unit_test(a_replacement_votes_while_another_voter_is_still_gone),
+        cmocka_unit_test(a_voter_is_given_up_only_if_a_majority_without_it_commits),
+        cmocka_unit_test(the_second_copy_of_a_sole_voter_is_given_up_only_for_one_that_fits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,16 +7,22 @@
 #include "group_aside.h"
 #include "group_copy.h"
 #include "group_hosts.h"
+#include "group_lane.h"
+#include "group_lend.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_remake.h"
 #include "group_replace.h"
 #include "group_split.h"
 #include "runtime/deadline.h"
 #include "server_core.h"
+#include "server_split.h"
+#include "state_split.h"
 
 #include <assert.h>
 #include <inttypes.h>
 
+enum { CHILD_ATTEMPTS_MAX = 10, CHILD_RETRY_MS = 1000, CHILD_DEPTH_MAX = 8 };
 #define COMPLAIN_NS (10 * IO_NS_PER_S)
 #define VOTE_WRITE_NS (30 * IO_NS_PER_S)
 #define WHY_STRANDED "a follower needs entries that were compacted from the log"
@@ -56,16 +62,111 @@ struct successor {
     struct reconciler *r;
     struct group_drive *drive;
     struct group_copy *copy;
+    uint64_t split_index; /* of the first Split whose child it brings along; 0: there is none */
 };
 
+/* --- the children of missed splits (I94) --- */
+
+struct child {
+    struct server_seed seed;
+    struct successor *successor;
+    struct group_copy copy;
+    unsigned depth;
+};
+
+static enum err add_child(struct io *io, struct successor *successor,
+                          const struct meta_server *parent, const struct group_copy *rows,
+                          unsigned depth);
+
+static enum err announce_move(struct lane *lane, void *argument)
+{
+    const struct meta_server *server = argument;
+    const struct successor *successor =
+        CONTAINER_OF(server->seams.seed, struct child, seed)->successor;
+    AUTO_STRING place = replica_path_of_child(
+        successor->drive->directory, successor->r->options.group_id, server->options.group_id);
+    AUTO_STRING store = server_store_path(place, server->options.replica_id);
+    return kv_announce_move(lane, server->kv, store);
+}
+
+/* ERR_EXISTS: the predecessor has applied that Split itself. */
+static enum err fill_child(struct io *io, struct server_seed *seed, struct meta_server *server)
+{
+    struct child *child = CONTAINER_OF(seed, struct child, seed);
+    struct successor *successor = child->successor;
+    TRY(group_copy_fill(io, &child->copy.seed, server));
+    if (child->copy.bounds.first_index <= successor->drive->server->applied)
+        return ERR_EXISTS;
+    TRY(add_child(io, successor, server, &child->copy, child->depth + 1));
+    successor->split_index = child->copy.bounds.first_index;
+    return lane_try(io, server->apply_lane, announce_move, server);
+}
+
+/* As a pending directory of `parent`, whose store is at `index` (server_split.h). */
+static enum err build_child(struct io *io, struct child *child, const struct meta_server *parent,
+                            uint64_t index, struct range_group *range)
+{
+    TRY(group_visit(io, range->group, group_borrow_begin_from_any, &child->copy));
+    if (!raft_membership_is_voter(&child->copy.seed.membership, parent->options.replica_id))
+        return OK;
+    TRY(group_check_room(io, child->successor->drive, &child->copy, false));
+    AUTO_STRING path = mem_format("%s/" PENDING_PREFIX "%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64,
+                                  parent->directory, range->id, index, child->copy.id);
+    AUTO(metrics) metrics = metrics_new();
+    struct meta_server_options options = parent->options;
+    options.directory = path;
+    options.group_id = range->id;
+    options.metrics = metrics;
+    options.log_segment_bytes = range_log_segment_bytes(options.log_segment_bytes);
+    child->seed = child->copy.seed;
+    child->seed.fill = fill_child;
+    enum err err = server_build_replica(io, &options, &(struct server_seams){.seed = &child->seed});
+    if (err != OK)
+        TRY(io_remove_tree(io, path));
+    return err == ERR_EXISTS ? OK : err;
+}
+
+/* Until SplitEnd, the last child of `parent` may need this voter. A child that lends no copy is
+ * left out, so that it does not keep its parent down. */
+static enum err add_child(struct io *io, struct successor *successor,
+                          const struct meta_server *parent, const struct group_copy *rows,
+                          unsigned depth)
+{
+    struct group_ranges *ranges = group_ranges_of(successor->r->group);
+    struct range_group *range = NULL;
+    if (rows->bounds.splitting == 0)
+        return OK;
+    TRY(group_ranges_get(io, ranges, rows->bounds.splitting, &range));
+    for (unsigned i = 0; i < CHILD_ATTEMPTS_MAX && depth < CHILD_DEPTH_MAX; i++) {
+        AUTO_FREE struct child *child = mem_new(struct child);
+        child->successor = successor;
+        child->depth = depth;
+        child->copy.stopping = &successor->r->stopping;
+        enum err err = build_child(io, child, parent, rows->seed.index, range);
+        group_copy_end(io, &child->copy);
+        if (child->copy.source_err == OK)
+            return err;
+        TRY(io_sleep_ms(io, CHILD_RETRY_MS));
+        if (ranges->state != RANGES_RUNNING)
+            return ERR_CANCELED;
+    }
+    log_warn("meta: cannot copy a key range whose split this host has missed; it gets a voter here "
+             "only when a majority of its other voters is online%s",
+             range->label);
+    return OK;
+}
+
+/* --- the switch --- */
+
 /* Nothing waits between the check and the stop, so the vote is the last that the replica gave.
- * ERR_STALE: it has caught up from a longer log meanwhile. */
+ * ERR_STALE: it has caught up from a longer log meanwhile, or has created the child itself. */
 static enum err stop_predecessor(struct io *io, const struct successor *successor,
                                  struct raft_hard_state *out_state)
 {
     struct group_drive *drive = successor->drive;
     struct meta_server *server = drive->server;
-    if (server->failed || !needs_copy(server, successor->seed.index, successor->seed.term))
+    if (server->failed || !needs_copy(server, successor->seed.index, successor->seed.term) ||
+        (successor->split_index != 0 && server->applied >= successor->split_index))
         return ERR_STALE;
     if (server->has_pending_child || server->is_handing_over) /* that would go with it */
         return FAIL(ERR_BUSY, "the replica of a child has yet to start");
@@ -79,9 +180,11 @@ static enum err stop_predecessor(struct io *io, const struct successor *successo
 
 static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)
 {
-    const struct successor *successor = CONTAINER_OF(seed, struct successor, seed);
-    struct server_seed *rows = &successor->copy->seed;
-    TRY(rows->fill(io, rows, server));
+    struct successor *successor = CONTAINER_OF(seed, struct successor, seed);
+    TRY(group_copy_fill(io, &successor->copy->seed, server));
+    uint64_t known_child = state_bounds(successor->drive->server->state)->range.next_group;
+    if (successor->copy->bounds.splitting != known_child)
+        TRY(add_child(io, successor, server, successor->copy, 0));
     struct raft_hard_state hard_state;
     TRY(stop_predecessor(io, successor, &hard_state));
     struct meta_log_write write = {.group = server->options.group_id, .hard_state = &hard_state};

@@ -7,6 +7,10 @@
  *     voter    stops that replica, stores its term and vote in the copy, and switches to the copy
  *              in one step (meta/replacement.h)
  *
+ * The copy may contain a Split that the voter has never applied. Its voter of the child then has
+ * never run, so it is created from a copy of any replica of the child (I94). It is built as a
+ * pending directory inside the parent's copy, and so exists exactly if the switch has happened.
+ *
  * A learner has no vote to keep, and is made anew (group_remake.h). So is a voter that cannot make
  * the copy, if the others do without it. */
 #pragma once

@@ -73,7 +73,7 @@ static void intake_deinit(struct intake *intake)
     hasher_free(intake->hasher);
 }
 
-static enum err take_batch(struct intake *intake, struct slice batch)
+static enum err take_batch(struct intake *intake, struct slice batch, struct bounds *bounds)
 {
     hasher_update(intake->hasher, batch);
     bytes_clear(&intake->rows);
@@ -81,6 +81,8 @@ static enum err take_batch(struct intake *intake, struct slice batch)
         struct slice key;
         struct slice value;
         TRY(meta_rows_next(&batch, &key, &value));
+        if (key.data[0] == TABLE_BOUNDS)
+            TRY(bounds_decode(value, bounds));
         rows_append(comes_last(key) ? &intake->last : &intake->rows, key, value);
     }
     return intake->last.overflow ? FAIL(ERR_CORRUPT, "final rows of a state copy are too large")
@@ -143,7 +145,7 @@ static enum err copy_rows(struct io *io, struct group_copy *copy, struct meta_se
     for (bool ended = false; !ended;) {
         bytes_clear(&batch);
         TRY(next_batch(io, copy, &batch, &ended));
-        TRY(take_batch(intake, bytes_slice(&batch)));
+        TRY(take_batch(intake, bytes_slice(&batch), &copy->bounds));
         TRY(write_rows(io, server, &intake->rows));
         TRY(pace(io, copy, batch.bytes));
     }

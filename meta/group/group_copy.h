@@ -8,6 +8,7 @@
 #include "group_core.h"
 #include "kv/kv.h"
 #include "server_group.h"
+#include "split_rows.h"
 #include "state.h"
 
 enum {
@@ -42,6 +43,7 @@ struct group_copy {
     uint64_t host, id, batch;  /* what it calls the copy, and its next part */
     uint64_t bytes;            /* that the store of the source takes */
     bool is_of_sole_voter;     /* it becomes the learner of a group with one voter */
+    struct bounds bounds;      /* once the rows are copied; zero in a root that has not split */
 };
 /* Take a snapshot on `apply_lane`; `lane` reads it. The caller adds the membership. */
 enum err group_copy_begin(struct io *io, struct group_copy *copy, struct lane *apply_lane,

@@ -14,6 +14,7 @@ enum { LENT_MAX = 4 };
 #define LENT_IDLE_NS (30 * IO_NS_PER_S)
 #define BORROW_NS (20 * IO_NS_PER_S)
 #define JOIN_NS (10 * IO_NS_PER_S)
+#define TAKES_ANY SLICE_LITERAL("\1")
 
 struct lent_copy {
     struct list_node node;
@@ -91,14 +92,17 @@ static enum err use_end(struct io *io, struct meta_group *group, struct lent_cop
     return err;
 }
 
-/* Only the leader's: it keeps the entries that follow. */
+/* The source keeps the entries that follow. Only the leader's state is known to be recent. */
 enum err group_serve_lend(struct io *io, struct meta_group *group, struct slice fields,
                           struct bytes *out_fields)
 {
-    struct meta_server *source = group->leader;
-    if (fields.bytes > 0)
+    bool takes_any = slice_equal(fields, TAKES_ANY);
+    struct meta_server *source = group_leads(group) ? group->leader
+                                 : takes_any        ? group_reader(group)
+                                                    : NULL;
+    if (fields.bytes > 0 && !takes_any)
         return FAIL(ERR_INVALID, "unexpected request fields bytes=%zu", fields.bytes);
-    if (!group_leads(group) || group->draining)
+    if (source == NULL || group->draining)
         return ERR_NOT_LEADER;
     if (group->lent.count == LENT_MAX)
         return ERR_BUSY;
@@ -180,16 +184,38 @@ static enum err borrow(struct io *io, struct group_copy *copy, enum remote_kind 
     return copy->source_err;
 }
 
-enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_group *group)
+static enum err begin_at(struct io *io, struct group_copy *copy, struct meta_group *group,
+                         uint64_t host, struct slice fields)
 {
     AUTO_VALUE(remote_answer) answer = {0};
-    copy->source_err = group_find_leader(group, &copy->host);
-    TRY(copy->source_err);
     copy->group = group;
+    copy->host = host;
     copy->seed.fill = group_copy_fill;
-    TRY(borrow(io, copy, REMOTE_LEND, slice_of(NULL, 0), &answer));
+    TRY(borrow(io, copy, REMOTE_LEND, fields, &answer));
     struct codec reader = codec_reader(bytes_slice(&answer.fields));
     return walk_seed(&reader, copy);
+}
+
+enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_group *group)
+{
+    copy->source_err = group_find_leader(group, &copy->host);
+    TRY(copy->source_err);
+    return begin_at(io, copy, group, copy->host, slice_of(NULL, 0));
+}
+
+enum err group_borrow_begin_from_any(struct io *io, struct meta_group *group, void *context)
+{
+    struct group_copy *copy = context;
+    uint64_t hosts[META_HOSTS_MAX + 1] = {group->peers.own_host};
+    uint32_t count = 1;
+    GROUP_HOST_EACH (host, group) {
+        if (host->word.replica_count > 0 && group_host_is_here(group, host))
+            hosts[count++] = host->id;
+    }
+    enum err err = group_borrow_begin(io, copy, group);
+    for (uint32_t i = 0; i < count && copy->source_err != OK; i++)
+        err = begin_at(io, copy, group, hosts[i], TAKES_ANY);
+    return err;
 }
 
 enum err group_borrow_next(struct io *io, struct group_copy *copy, struct bytes *out_rows,

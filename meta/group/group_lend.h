@@ -14,6 +14,8 @@ void group_lend_end(struct meta_group *group, const struct meta_server *server);
 /* --- the borrower --- */
 /* Of the leader, on whichever host. From the group's home; the copy is then used on any reactor. */
 enum err group_borrow_begin(struct io *io, struct group_copy *copy, struct meta_group *group);
+/* The same, or else of any replica. For group_visit, with the copy as `context`. */
+enum err group_borrow_begin_from_any(struct io *io, struct meta_group *group, void *context);
 enum err group_borrow_next(struct io *io, struct group_copy *copy, struct bytes *out_rows,
                            bool *out_ended);
 void group_borrow_end(struct io *io, struct group_copy *copy);

@@ -20,7 +20,7 @@ enum remote_kind {
     REMOTE_PROPOSE = 2, /* struct remote_proposals -> struct remote_results */
     /* 3 is retired. */
     /* A copy of the leader's state, one request after the other (group_lend.c). */
-    REMOTE_LEND = 4,      /* nothing -> the id, seed and size of the copy */
+    REMOTE_LEND = 4,      /* nothing, or 1 if a follower will do -> id, seed and size */
     REMOTE_LEND_NEXT = 5, /* id, number of the batch -> whether it is the last one, rows */
     REMOTE_LEND_END = 6,  /* id -> nothing */
     REMOTE_HASHES = 7,    /* index -> the state hashes of its replicas there (group_compare.c) */
@@ -82,7 +82,8 @@ static inline void remote_answer_deinit(struct remote_answer *answer)
     bytes_deinit(&answer->fields);
 }
 
-/* Ask a host, which may be this one; until the fiber's deadline. OK: it answered, see the verdict. Else it is not known whether it carried the request out. */
+/* Ask a host, which may be this one; until the fiber's deadline. OK: it answered, see the
+ * verdict. Else it is not known whether it carried the request out. */
 enum err group_ask(struct io *io, struct meta_group *group, uint64_t host, enum remote_kind kind,
                    struct slice fields, struct remote_answer *answer);
 /* The same for a caller to whom a refusal and a lost answer are alike. */

@@ -468,6 +468,8 @@ MUTANTS = (
            ("test_group_plan",)),
     Mutant("copy-forgets-the-vote", "meta/group/group_catch_up.c", "{status.term, status.vote,", "{status.term, 0,",
            ("test_redundancy",)),
+    Mutant("copy-skips-the-child", "meta/group/group_catch_up.c", "if (rows->bounds.splitting == 0)", "if (true)",
+           ("test_range_groups",)),
     Mutant("uninvited-host-makes-a-replica", "meta/group/group_reconcile.c",
            "(host->flags & HEARTBEAT_INVITED) != 0;", "true;", ("test_replica_cap",)),
     Mutant("late-order-deletes-a-voter", "meta/group/group_reconcile.c",

@@ -329,6 +329,159 @@ STORY(a_host_that_missed_the_split_creates_its_voter_later, 3)
     CHECK(world, count_copies(world) == copies);
 }
 
+/* The root's log on this host loses all entries that it has now. */
+static void cut_root_log(struct io *io, struct host *host)
+{
+    static const uint8_t body[12000];
+    uint64_t index = host->group->replicas[0]->applied;
+    struct object_put request = {.bucket_id = host->world->bucket_id,
+                                 .key = SLICE_LITERAL("0-large"),
+                                 .bytes = sizeof body,
+                                 .inline_bytes = slice_of(body, sizeof body)};
+    for (unsigned i = 0; i < 300; i++) { /* more than is kept for an absent member */
+        struct object_written written;
+        limit(io);
+        CHECK(host->world, meta_object_put(io, host->client, &request, &written) == OK);
+    }
+    (void)io_set_deadline(io, UINT64_MAX);
+    CHECK(host->world, io_sleep_ms(io, (SERVER_FLUSH_S + 5) * 1000) == OK);
+    CHECK(host->world, group_raft_status(host->group->replicas[0]).compacted_index > index);
+}
+
+/* The third host misses a split of the root, one of the child, and the root's entries. Then the
+ * second host is lost. */
+static void miss_splits_and_lose_second(struct io *io, struct world *world)
+{
+    struct host *first = &world->hosts[1];
+    populate(io, world, 3);
+    stop(io, &world->hosts[3]);
+    AWAIT(io, world, put(io, first, 0) == OK);
+    uint64_t child = begin(io, first, META_ROOT_GROUP, 50);
+    for (unsigned i = 0; i < 15; i++)
+        CHECK(world, !advance(io, first, META_ROOT_GROUP) && io_sleep_ms(io, 1000) == OK);
+    AWAIT(io, world, advance(io, first, child));
+    (void)begin(io, first, child, 70);
+    for (unsigned i = 0; i < 15; i++)
+        CHECK(world, !advance(io, first, child) && io_sleep_ms(io, 1000) == OK);
+    CHECK(world, is_splitting(first->group) && is_splitting(group_on(io, first, child)));
+    CHECK(world, put(io, first, 55) == OK && put(io, first, 75) == OK);
+    cut_root_log(io, first);
+    stop(io, &world->hosts[2]);
+    CHECK(world, put(io, first, 0) != OK);
+}
+
+static void check_two_hosts_serve(struct io *io, struct world *world)
+{
+    AUTO(range_directory) directory = NULL;
+    struct host *third = &world->hosts[3];
+    fiber_group_wait(io, &world->starting);
+    AWAIT(io, world, get(io, third, 55) == OK && get(io, third, 75) == OK);
+    check_service(io, world);
+    CHECK(world, meta_ranges_list(io, third->client, &directory) == OK && directory->count == 3);
+    for (uint32_t i = 1; i < directory->count; i++) {
+        const struct meta_group *group = group_on(io, third, directory->entries[i].range.group);
+        CHECK(world, group->replicas[0]->options.replica_id ==
+                         third->group->replicas[0]->options.replica_id);
+    }
+    start(io, &world->hosts[2]);
+    fiber_group_wait(io, &world->starting);
+    finish(io, third, META_ROOT_GROUP, directory->entries[1].range.group);
+    check_service(io, world);
+}
+
+STORY(a_host_that_missed_splits_and_their_entries_completes_each_majority, 3)
+{
+    miss_splits_and_lose_second(io, world);
+    start(io, &world->hosts[3]);
+    check_two_hosts_serve(io, world);
+}
+
+static void return_after_cut(struct io *io, struct world *world)
+{
+    EACH_HOST(world)
+    {
+        if (host->group != NULL)
+            stop(io, host);
+    }
+    start(io, &world->hosts[3]);
+    start(io, &world->hosts[1]);
+    check_two_hosts_serve(io, world);
+}
+
+static void copy_children_until_cut(struct io *io, struct world *world)
+{
+    enum { COPY_EVENTS = 1200 }; /* from the start of the copy until the grandchild has started */
+    struct host *third = &world->hosts[3];
+    miss_splits_and_lose_second(io, world);
+    (void)io_set_deadline(io, UINT64_MAX);
+    start(io, third);
+    AWAIT(io, world, third->attached != NULL && third->attached->reconciler->copying);
+    uint64_t share = COPY_EVENTS / POWER_CUTS;
+    cut_power_after(world, world->seed % POWER_CUTS * share + sim_draw(world->sim, share),
+                    return_after_cut);
+    while (io_sleep_ms(io, 1000) == OK)
+        continue;
+}
+
+static void a_power_cut_during_the_copy_of_missed_children_loses_no_voter(void **state)
+{
+    (void)state;
+    run_story_seeds(copy_children_until_cut, 3, POWER_CUTS);
+}
+
+STORY(a_missed_child_that_is_down_does_not_keep_its_parent_down, 3)
+{
+    miss_splits_and_lose_second(io, world);
+    world->loses_ranges = true;
+    start(io, &world->hosts[3]);
+    AWAIT(io, world, put(io, &world->hosts[1], 0) == OK);
+    fiber_group_wait(io, &world->starting);
+}
+
+STORY(a_copy_of_the_parent_does_not_create_a_lost_voter_of_the_child_again, 3)
+{
+    struct range_report found;
+    struct host *first = &world->hosts[1], *third = &world->hosts[3];
+    populate(io, world, 3);
+    uint64_t voter = third->group->replicas[0]->options.replica_id;
+    uint64_t child = begin(io, first, META_ROOT_GROUP, 50);
+    CHECK(world, !advance(io, first, META_ROOT_GROUP));
+    AWAIT(io, world, report(io, world, child, &found) && found.have_voters_started);
+    stop(io, third);
+    AUTO_STRING lost = replica_path_of_range(third->drives[0].directory, child);
+    CHECK(world, io_remove_tree(io, lost) == OK);
+    AWAIT(io, world, put(io, first, 0) == OK);
+    cut_root_log(io, first);
+    CHECK(world, is_splitting(first->group));
+    stop(io, &world->hosts[2]);
+    start(io, third);
+    fiber_group_wait(io, &world->starting);
+    AWAIT(io, world, put(io, third, 0) == OK);
+    CHECK(world, third->group->replicas[0]->options.replica_id == voter);
+    CHECK(world, put(io, third, 50) != OK && group_on(io, third, child)->replica_count == 0);
+}
+
+STORY(a_drive_that_missed_a_split_completes_the_majorities_of_a_single_host, 1)
+{
+    struct host *host = &world->hosts[1];
+    host->drive_count = 3;
+    host->is_alone = true;
+    populate(io, world, 3);
+    host->drives[2].is_absent = true;
+    announce_drives(io, host);
+    (void)begin(io, host, META_ROOT_GROUP, 50);
+    for (unsigned i = 0; i < 15; i++)
+        CHECK(world, !advance(io, host, META_ROOT_GROUP) && io_sleep_ms(io, 1000) == OK);
+    cut_root_log(io, host);
+    host->drives[1].is_absent = true;
+    announce_drives(io, host);
+    CHECK(world, put(io, host, 51) != OK);
+    host->drives[2].is_absent = false;
+    announce_drives(io, host);
+    AWAIT(io, world, put(io, host, 51) == OK);
+    check_service(io, world);
+}
+
 STORY(a_late_split_leaves_the_replica_that_replaced_its_voter, 3)
 {
     struct range_report root, other;
@@ -630,6 +783,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_child_serves_at_once_on_every_host_and_splits_again),
         cmocka_unit_test(a_power_cut_during_a_split_loses_no_voter_and_no_write),
         cmocka_unit_test(a_host_that_missed_the_split_creates_its_voter_later),
+        cmocka_unit_test(a_host_that_missed_splits_and_their_entries_completes_each_majority),
+        cmocka_unit_test(a_power_cut_during_the_copy_of_missed_children_loses_no_voter),
+        cmocka_unit_test(a_missed_child_that_is_down_does_not_keep_its_parent_down),
+        cmocka_unit_test(a_copy_of_the_parent_does_not_create_a_lost_voter_of_the_child_again),
+        cmocka_unit_test(a_drive_that_missed_a_split_completes_the_majorities_of_a_single_host),
         cmocka_unit_test(a_late_split_leaves_the_replica_that_replaced_its_voter),
         cmocka_unit_test(the_parent_replaces_a_voter_only_after_the_split_has_ended),
         cmocka_unit_test(the_parent_replaces_a_lost_voter_while_its_child_is_down),

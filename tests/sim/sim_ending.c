@@ -416,6 +416,10 @@ static char *find_kept_space(const struct ending *ending, struct remainder remai
         if (host->stores != NULL) /* a replica that was given up still shows by its logs */
             kv_memory_release_closed(host->stores);
         sim_disk_keep_all(host->machine->disk); /* a real journal commits an unlink by itself */
+    }
+    /* Only now, because a host keeps its log for another that has no room for a replica. */
+    for (uint32_t i = 0; i < ending->host_count; i++) {
+        const struct ending_host *host = &ending->hosts[i];
         struct space_info disk = sim_space_of(host->machine);
         /* On a small disk this also covers the metadata, its logs and the reserve files. */
         uint64_t logs_bytes = count_replicas(host) * (disk.total_bytes / LOG_SHARE);

@@ -20,6 +20,9 @@ struct admin_result admin_discard_lost_found(struct io *io, const struct admin_c
         return admin_error(409,
                            "cannot discard lost-and-found: a recovery is still filling it; run "
                            "`shale admin recovery accept` first");
+    if (err == ERR_BUSY)
+        return admin_error(503, "cannot discard lost-and-found: a key range is unavailable or "
+                                "busy; see `shale admin ranges`, and try again");
     if (err == ERR_LOCKED) {
         AUTO_STRING text =
             mem_format("cannot discard all of lost-and-found: object lock protects %" PRIu64

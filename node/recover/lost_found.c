@@ -284,7 +284,9 @@ enum err lost_found_discard(struct io *io, struct node *node, uint64_t *out_lock
 {
     struct meta_client *meta = node_meta_client(node);
     *out_locked = 0;
+    /* The announcement cannot be taken back, so whatever can refuse precedes it. */
     TRY(refuse_during_hold(io, meta));
+    TRY(rescue_check_ranges(io, meta));
     /* Full drives may take the announcement only after the deletions. */
     enum err announced = rescue_announce_discard(io, meta);
     if (announced != ERR_NO_SPACE)

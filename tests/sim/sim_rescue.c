@@ -390,6 +390,33 @@ static void discard_ends_a_search_that_waits_for_room(struct world *world)
     CHECK(world, status.bucket[0] == '\0' && status.not_rescued == 0);
 }
 
+static enum err read_discard(struct io *io, struct host *host, void *out_id)
+{
+    return rescue_read_discard(io, node_meta_client(host->node), out_id);
+}
+
+static void a_refused_discard_ends_no_search(struct world *world)
+{
+    struct host *last = &world->hosts[2];
+    uint64_t id = 0;
+    split_at(last, "m");
+    settle_ranges(last);
+    stop(&world->hosts[0]);
+    stop(&world->hosts[1]);
+    for (unsigned i = 0; i < 2; i++) {
+        CHECK(world, on(&world->hosts[i], remove_ranges, NULL) == OK);
+        start(&world->hosts[i]);
+    }
+    wait_until(world, is_united, world);
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, on(last, discard, &(uint64_t){0}) == ERR_BUSY);
+    CHECK(world, on(last, read_discard, &id) == OK && id == 0);
+    recover_range_of(last, "x");
+    CHECK(world, on(last, accept_plainly, &(struct absent_hosts){0}) == OK);
+    CHECK(world, count_undiscarded(last) == 0);
+    CHECK(world, on(last, read_discard, &id) == OK && id != 0);
+}
+
 static enum err await_first_copy(struct io *io, struct host *host, void *argument)
 {
     struct lost_found_status *status = argument;
@@ -493,6 +520,7 @@ int main(int argc, char **argv)
         STORY(a_late_replica_is_searched_again_once_there_is_room, 3, 1),
         STORY(discard_ends_a_search_that_waits_for_room, 3, 1),
         STORY(discard_ends_a_search_that_is_copying, 3, 1),
+        STORY(a_refused_discard_ends_no_search, 3, 1),
         STORY(discard_does_not_end_the_rescue_of_locked_versions, 1, 1),
         STORY(copying_yields_to_clients, 1, 1),
     };

@@ -31,6 +31,7 @@ enum err lost_found_absent_hosts(struct io *io, struct node *node, uint32_t role
                                  struct absent_hosts *out_hosts);
 
 /* End all searches, and delete the bucket if there is one. An interrupted call can be repeated.
- * ERR_PRECONDITION: a recovery hold is on. ERR_LOCKED: all but *out_locked objects were deleted;
- * those have a legal hold, or a retention that is not known to have ended (I139). */
+ * Nothing has changed after ERR_PRECONDITION (a recovery hold is on) or ERR_BUSY (a key range is
+ * unavailable). ERR_LOCKED: all but *out_locked objects were deleted; those have a legal hold, or a
+ * retention that is not known to have ended (I139). */
 enum err lost_found_discard(struct io *io, struct node *node, uint64_t *out_locked);

@@ -4,7 +4,6 @@ shale_module(cli_admin
             admin_columns.c
             admin_profile_command.c admin_rebalance_command.c admin_recovery_command.c
             admin_removal_command.c admin_show.c admin_show_estimate.c admin_show_health.c
-            admin_show_shared.c
             admin_upgrade_command.c admin_usage_command.c backup_secrets.c
             admin_bucket_class_command.c admin_limits_command.c
             admin_bucket_slashes_command.c admin_ranges_command.c admin_imports_command.c

@@ -4,7 +4,6 @@
 #include "admin_columns.h"
 #include "admin_handlers.h"
 #include "admin_show_health.h"
-#include "admin_show_shared.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "s3/json_fields.h"
@@ -310,7 +309,7 @@ static void add_drives(const json_t *list, const char *host, struct table *table
         sum->ok += strcmp(state, "ok") == 0 || strcmp(state, "draining") == 0;
         bool metadata_only = is_set(drive, "metadata_only");
         sum->lacks_size |= !metadata_only && bytes == 0;
-        uint64_t sharers = admin_count_sharers(list, index);
+        uint64_t sharers = number_of(drive, "sharers") > 0 ? number_of(drive, "sharers") : 1;
         sum->size_bytes += metadata_only ? 0 : bytes / sharers;
         sum->total_bytes += metadata_only ? 0 : total / sharers;
         sum->free_bytes += metadata_only ? 0 : left / sharers;
@@ -589,7 +588,12 @@ static void show_summary(const json_t *answer, FILE *out)
         show_line("space", "UNKNOWN", out);
     show_capacity(json_object_get(answer, "capacity"), unlisted_hosts > 0 || sum.lacks_size, out);
     (void)show_assessments(cluster, true, out); /* the problems decide the exit status */
-    admin_show_shared(drives, json_object_get(cluster, "redundancy"), out);
+    const char *shared = text_of(json_object_get(cluster, "shared"), "message");
+    if (shared[0] != '\0') {
+        fputs("shared  ", out);
+        admin_print_text(out, shared);
+        fputc('\n', out);
+    }
     const char *moves = text_of(rebalance, "state");
     if (!is_repair_idle(cluster)) {
         fputs("repair  ", out);

@@ -16,7 +16,7 @@ shale_module(node_admin
             admin_imports.c admin_upgrade.c
             admin_call.c admin_process.c admin_request.c admin_routes.c
             admin_tenants.c admin_limits.c
-            admin_sessions.c admin_site.c admin_delegation.c
+            admin_sessions.c admin_shared.c admin_site.c admin_delegation.c
             admin_snapshots.c admin_snapshot_keys.c admin_snapshot_list.c admin_snapshot_request.c
             admin_replication.c admin_replication_verify.c replication_status.c
     USES cluster erasure gateway_events gateway_request kms PkgConfig::CRYPTO m

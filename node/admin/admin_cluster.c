@@ -9,6 +9,7 @@
 #include "admin_problems.h"
 #include "admin_recovery.h"
 #include "admin_removal.h"
+#include "admin_shared.h"
 #include "capacity.h"
 #include "cluster/cluster.h"
 #include "cluster/sightings.h"
@@ -251,6 +252,9 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
         json_pack("{s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(&report), "hosts",
                   list_hosts(io, admin->node), "data", data, "warning", text_or_null(warning),
                   "redundancy", admin_describe_health(&health, false));
+    size_t host_count = json_array_size(json_object_get(response, "hosts"));
+    (void)json_object_set_new(response, "shared",
+                              admin_describe_shared(io, admin->node, &health, host_count));
     (void)json_object_set_new(response, "network", admin_describe_network(io, admin->node));
     (void)json_object_set_new(response, "gateways", list_gateways(io, admin->node));
     (void)json_object_set_new(response, "fencing", admin_describe_fencing(io, admin->node));

@@ -20,13 +20,16 @@ static const char READS_ONLY[] =
 /* --- drives --- */
 
 static json_t *with_size(json_t *description, const struct storage *storage,
-                         const struct drive_id *id, uint64_t total_bytes, uint32_t file_system)
+                         const struct other_drive *drive)
 {
-    uint64_t bytes = storage_drive_size(storage, id, total_bytes);
+    uint64_t bytes = storage_drive_size(storage, &drive->id, drive->total_bytes);
     (void)json_object_set_new(description, "size_bytes",
                               bytes > 0 ? admin_json_number(bytes) : json_null());
-    if (file_system != 0)
-        (void)json_object_set_new(description, "file_system", admin_json_number(file_system));
+    if (drive->file_system != 0) {
+        (void)json_object_set_new(description, "file_system",
+                                  admin_json_number(drive->file_system));
+        (void)json_object_set_new(description, "sharers", admin_json_number(drive->sharers));
+    }
     return description;
 }
 
@@ -69,20 +72,17 @@ static json_t *describe_other(const struct other_drive *drive)
 }
 
 /* Of other hosts, as these told within the last seconds. */
-static void add_others(struct io *io, const struct storage *storage, json_t *answer)
+static void add_others(const struct storage *storage, struct drive_listing *listing, json_t *answer)
 {
-    uint32_t unknown = 0;
-    AUTO_FREE struct other_drive *drives =
-        mem_alloc_array(STORAGE_OTHER_DRIVES_MAX, sizeof *drives);
-    uint32_t count = storage_other_drives(io, storage, drives, STORAGE_OTHER_DRIVES_MAX, &unknown);
+    struct other_drive *drives = listing->of + listing->own_count;
+    uint32_t count = listing->count - listing->own_count;
     json_t *list = json_array();
     qsort(drives, count, sizeof *drives, compare_others);
     for (uint32_t i = 0; i < count; i++)
         (void)json_array_append_new(list,
-                                    with_size(describe_other(&drives[i]), storage, &drives[i].id,
-                                              drives[i].total_bytes, drives[i].file_system));
+                                    with_size(describe_other(&drives[i]), storage, &drives[i]));
     (void)json_object_set_new(answer, "others", list);
-    (void)json_object_set_new(answer, "unknown_hosts", admin_json_number(unknown));
+    (void)json_object_set_new(answer, "unknown_hosts", admin_json_number(listing->unknown_hosts));
 }
 
 static json_t *describe_errors(const struct drive_errors *drive)
@@ -122,14 +122,15 @@ struct admin_result admin_list_drives(struct io *io, const struct admin_call *ca
     struct storage *storage = node_storage(call->node);
     struct drive_status drives[STORAGE_DRIVES_MAX];
     uint32_t count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
+    AUTO_VALUE(drive_listing) listing = storage_list_drives(io, storage, true);
+    assert(listing.own_count == count); /* storage_drives does not wait */
     json_t *list = json_array();
     for (uint32_t i = 0; i < count; i++)
-        (void)json_array_append_new(
-            list, with_size(describe_drive(&drives[i]), storage, &drives[i].id,
-                            drives[i].total_bytes, storage_file_system(storage, &drives[i].id, 0)));
+        (void)json_array_append_new(list,
+                                    with_size(describe_drive(&drives[i]), storage, &listing.of[i]));
     json_t *answer = json_pack("{s:o}", "drives", list);
     if (node_cluster(call->node) != NULL)
-        add_others(io, storage, answer);
+        add_others(storage, &listing, answer);
     add_errors(io, storage, answer);
     return admin_ok(answer);
 }

@@ -52,20 +52,10 @@ static uint64_t excess(uint64_t value, uint64_t limit)
     return value > limit ? value - limit : 0;
 }
 
-/* The drives for data on the file system of `drive`, which is one of them. */
-static uint32_t count_sharers(const struct other_drive *drives, uint32_t count,
-                              const struct other_drive *drive)
-{
-    uint32_t sharers = 1;
-    for (uint32_t i = 0; drive->file_system != 0 && i < count; i++)
-        sharers += &drives[i] != drive && drives[i].file_system == drive->file_system &&
-                   !drives[i].metadata_only && strcmp(drives[i].host, drive->host) == 0;
-    return sharers;
-}
-
 static void count_drive(const struct storage *storage, struct drive_totals *totals,
-                        const struct other_drive *drive, uint32_t sharers)
+                        const struct other_drive *drive)
 {
+    uint32_t sharers = drive->sharers;
     bool is_online = drive->state == DRIVE_STATE_OK || drive->state == DRIVE_STATE_FULL ||
                      drive->state == DRIVE_STATE_DRAINING;
     totals->online += is_online;
@@ -83,24 +73,10 @@ static void count_drive(const struct storage *storage, struct drive_totals *tota
 static struct drive_totals count_drives(struct io *io, struct node *node)
 {
     struct storage *storage = node_storage(node);
-    struct drive_status own[STORAGE_DRIVES_MAX];
-    uint32_t count = storage_drives(io, storage, own, STORAGE_DRIVES_MAX);
-    uint32_t others_max = node_cluster(node) != NULL ? STORAGE_OTHER_DRIVES_MAX : 0;
-    AUTO_FREE struct other_drive *drives = mem_alloc_array(count + others_max + 1, sizeof *drives);
-    for (uint32_t i = 0; i < count; i++)
-        drives[i] = (struct other_drive){.id = own[i].id,
-                                         .file_system = storage_file_system(storage, &own[i].id, 0),
-                                         .state = own[i].state,
-                                         .metadata_only = own[i].metadata_only,
-                                         .total_bytes = own[i].total_bytes,
-                                         .free_bytes = own[i].free_bytes,
-                                         .reserve_bytes = own[i].reserve_bytes};
-    uint32_t silent_hosts = 0; /* their drives are listed as they were last known */
-    if (others_max > 0)
-        count += storage_other_drives(io, storage, drives + count, others_max, &silent_hosts);
+    AUTO_VALUE(drive_listing) listing = storage_list_drives(io, storage, true);
     struct drive_totals totals = {0};
-    for (uint32_t i = 0; i < count; i++)
-        count_drive(storage, &totals, &drives[i], count_sharers(drives, count, &drives[i]));
+    for (uint32_t i = 0; i < listing.count; i++)
+        count_drive(storage, &totals, &listing.of[i]);
     return totals;
 }
 

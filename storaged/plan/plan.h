@@ -39,6 +39,7 @@ struct plan_drive {
     bool online;
     bool is_saturated; /* its host is, so balancing writes nothing to it */
     bool may_return;   /* it was given up, but its host is offline and cannot confirm the loss */
+    bool may_share;    /* it is offline, and its file system is unknown */
     /* 1 + the index of the first drive on its file system, whose size and room it repeats.
      * 0: it has its own. */
     uint16_t file_system;

@@ -13,6 +13,7 @@ struct side {
     struct plan plan;
     struct planner *planner;
     double capacities[PLAN_DRIVES_MAX]; /* what Shale stores on a drive plus what it still may */
+    double stored[PLAN_DRIVES_MAX];     /* the part of that which is stored */
     uint16_t sharers[PLAN_DRIVES_MAX];
 };
 
@@ -49,7 +50,7 @@ static void pool_capacities(struct side *side)
         bool serves = tier->drives[i].standing == DRIVE_IN_SERVICE;
         pool->drives += serves;
         if (serves || tier->drives[i].online)
-            pool->bytes += serves ? side->capacities[i] : side->planner->loads[i].stored;
+            pool->bytes += serves ? side->capacities[i] : side->stored[i];
     }
     for (uint32_t i = 0; i < tier->drive_count; i++) {
         const struct pool *pool = &pools[first_sharer(tier, i)];
@@ -60,11 +61,10 @@ static void pool_capacities(struct side *side)
 
 /* An offline drive does not report its free space. It is expected back, with the same part of its
  * size available as the online drives have. */
-static struct side *side_new(const struct plan_cluster *cluster, bool fast)
+static void find_capacities(struct side *side)
 {
-    struct side *side = mem_new(struct side);
-    side->planner = planner_new(cluster, fast, &side->plan);
-    plan_count_sharers(cluster, side->sharers);
+    const struct plan_cluster *cluster = side->planner->whole;
+    bool fast = side->planner->fast;
     double available = 0;
     double size = 0;
     /* By file system: the room for each of its drives, if one in this tier is online. */
@@ -75,7 +75,7 @@ static struct side *side_new(const struct plan_cluster *cluster, bool fast)
     AUTO_FREE struct report *reports = mem_alloc_array(cluster->drive_count + 1, sizeof *reports);
     for (uint32_t i = 0; i < cluster->drive_count; i++) {
         const struct plan_drive *drive = &cluster->drives[i];
-        side->capacities[i] = side->planner->loads[i].stored;
+        side->capacities[i] = side->stored[i];
         if (!drive->online || drive->fast != fast)
             continue;
         uint64_t margin = fast ? drive->capacity_bytes / 100 * FAST_MARGIN_PERCENT : 0;
@@ -98,6 +98,16 @@ static struct side *side_new(const struct plan_cluster *cluster, bool fast)
             side->capacities[i] = expected;
     }
     pool_capacities(side);
+}
+
+static struct side *side_new(const struct plan_cluster *cluster, bool fast)
+{
+    struct side *side = mem_new(struct side);
+    side->planner = planner_new(cluster, fast, &side->plan);
+    plan_count_sharers(cluster, side->sharers);
+    for (uint32_t i = 0; i < cluster->drive_count; i++)
+        side->stored[i] = side->planner->loads[i].stored;
+    find_capacities(side);
     return side;
 }
 
@@ -153,6 +163,34 @@ static struct storage_outlook outlook_of(const struct side *side, uint8_t storag
         outlook.capacity_bytes += (uint64_t)side->capacities[i];
     }
     outlook.usable_bytes = (uint64_t)usable_bytes(side, goal, (double)outlook.capacity_bytes);
+    return outlook;
+}
+
+/* The planner goes by the class of a shard, but one that overflowed or was drained takes the space
+ * of the other tier. This makes the side count by the drive, and so unfit for judging a change. */
+static struct storage_outlook occupancy_of(struct side *side, uint8_t storage_class)
+{
+    const struct plan_cluster *cluster = side->planner->whole;
+    double total = 0;
+    for (uint32_t i = 0; i < cluster->drive_count; i++)
+        side->stored[i] = 0;
+    for (uint32_t i = 0; i < cluster->volume_count; i++) {
+        const struct plan_volume *volume = &cluster->volumes[i];
+        const struct plan_placement *placement = &volume->placement;
+        double slot_bytes = (double)plan_footprint(volume, placement->profile).slot_bytes;
+        for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
+            const struct plan_drive *drive = &cluster->drives[placement->drives[slot]];
+            /* A lost shard is rebuilt in the tier of its class. */
+            if (drive->standing == DRIVE_LOST ? planner_owns(side->planner, i)
+                                              : drive->fast == side->planner->fast) {
+                side->stored[placement->drives[slot]] += slot_bytes;
+                total += slot_bytes;
+            }
+        }
+    }
+    find_capacities(side);
+    struct storage_outlook outlook = outlook_of(side, storage_class);
+    outlook.stored_bytes = (uint64_t)total;
     return outlook;
 }
 
@@ -387,11 +425,10 @@ static struct storage_estimate estimate_tier(struct side *const old[TIER_COUNT],
     return estimate;
 }
 
-void plan_estimate(const struct plan_cluster *before, const struct plan_cluster *after,
-                   const struct storage_change *change, struct storage_estimate *out_estimate)
+static void estimate_tiers(const struct plan_cluster *before, const struct plan_cluster *after,
+                           const struct storage_change *change,
+                           struct storage_estimate *out_estimate)
 {
-    assert(before->drive_count == after->drive_count);
-    assert(change->storage_class < STORAGE_CLASS_COUNT);
     bool has_fast = cluster_has_fast_tier(before) || cluster_has_fast_tier(after);
     AUTO(side) ordinary = side_new(before, false);
     AUTO(side) fast = has_fast ? side_new(before, true) : NULL;
@@ -404,6 +441,65 @@ void plan_estimate(const struct plan_cluster *before, const struct plan_cluster 
     out_estimate->after = tiers[after->targets[change->storage_class].fast].after;
     out_estimate->move_bytes = tiers[false].move_bytes + tiers[true].move_bytes;
     out_estimate->reencode_bytes = tiers[false].reencode_bytes + tiers[true].reencode_bytes;
-    for (unsigned tier = 0; tier < TIER_COUNT; tier++)
-        out_estimate->tiers[tier] = tiers[tier].before;
+    for (unsigned tier = 0; tier <= has_fast; tier++)
+        out_estimate->tiers[tier] = occupancy_of(old[tier], leading_class(before, change, tier));
+}
+
+/* A copy of the drives in which those that may share a file system do: with each other, and with
+ * the first known one of their host. NULL: no drive in service may. The caller frees it. */
+static struct plan_drive *join_file_systems(const struct plan_cluster *cluster,
+                                            const struct plan_cluster *after)
+{
+    uint16_t known[PLAN_SITES_MAX] = {0}, joined[PLAN_SITES_MAX] = {0}; /* like `file_system` */
+    bool matters = false;
+    for (uint32_t i = 0; i < cluster->drive_count; i++) {
+        const struct plan_drive *drive = &cluster->drives[i];
+        matters |= drive->may_share && after->drives[i].standing == DRIVE_IN_SERVICE;
+        if (!drive->may_share && drive->standing != DRIVE_LOST && known[drive->site.host] == 0)
+            known[drive->site.host] = (uint16_t)(first_sharer(cluster, i) + 1);
+    }
+    if (!matters)
+        return NULL;
+    struct plan_drive *drives = mem_alloc_array(cluster->drive_count, sizeof *drives);
+    for (uint32_t i = 0; i < cluster->drive_count; i++) {
+        drives[i] = cluster->drives[i];
+        uint64_t host = drives[i].site.host;
+        if (!drives[i].may_share && first_sharer(cluster, i) + 1 != known[host])
+            continue;
+        if (joined[host] == 0)
+            joined[host] = (uint16_t)(i + 1);
+        drives[i].file_system = joined[host];
+    }
+    return drives;
+}
+
+/* A change must not rely on space that an offline drive may only repeat. */
+static void check_unknown_space(struct plan_cluster before, struct plan_cluster after,
+                                const struct storage_change *change,
+                                struct storage_estimate *estimate)
+{
+    AUTO_FREE struct plan_drive *drives_before = join_file_systems(&before, &after);
+    AUTO_FREE struct plan_drive *drives_after = join_file_systems(&after, &after);
+    if (drives_after == NULL)
+        return;
+    struct storage_estimate worst;
+    before.drives = drives_before;
+    after.drives = drives_after;
+    estimate_tiers(&before, &after, change, &worst);
+    if (worst.verdict != ESTIMATE_NO_SPACE)
+        return;
+    estimate->verdict = ESTIMATE_NO_SPACE;
+    (void)snprintf(estimate->refusal, ESTIMATE_TEXT_BYTES,
+                   "the data fits only if the offline drives have file systems of their own, which "
+                   "is unknown; bring them back or replace them first");
+}
+
+void plan_estimate(const struct plan_cluster *before, const struct plan_cluster *after,
+                   const struct storage_change *change, struct storage_estimate *out_estimate)
+{
+    assert(before->drive_count == after->drive_count);
+    assert(change->storage_class < STORAGE_CLASS_COUNT);
+    estimate_tiers(before, after, change, out_estimate);
+    if (out_estimate->verdict == ESTIMATE_OK && !change->ignores_outage)
+        check_unknown_space(*before, *after, change, out_estimate);
 }

@@ -37,7 +37,7 @@ static struct other_drive describe(const struct storage *storage, const struct d
     struct other_drive drive = {.id = *id,
                                 .fast = target != NULL ? target->fast
                                                        : expected != NULL && expected->record.fast,
-                                .file_system = storage_file_system(storage, id, host),
+                                .file_system = storage_file_system(storage, id),
                                 .state = state_of(target),
                                 /* unless its host says otherwise */
                                 .is_unreachable = !target_is_ok(target)};
@@ -149,8 +149,10 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
             add(&listing, &target->id, target->host);
     }
     add_awaited(io, &listing);
-    ask_members(io, &listing);
-    *out_unknown_hosts = listing.unknown_hosts;
+    if (out_unknown_hosts != NULL) {
+        ask_members(io, &listing);
+        *out_unknown_hosts = listing.unknown_hosts;
+    }
     return listing.count;
 }
 

@@ -103,7 +103,8 @@ static void take_file_systems(const struct storage *storage, struct snapshot *sn
     AUTO_FREE struct link *links = mem_alloc_array(snapshot->records->count + 1, sizeof *links);
     for (uint32_t i = 0; i < snapshot->records->count; i++) {
         const struct drive_record *record = &snapshot->records->drives[i];
-        links[i].number = storage_file_system(storage, &record->id, record->node_id);
+        links[i].number = storage_file_system(storage, &record->id);
+        snapshot->drives[i].may_share = links[i].number == 0 && !snapshot->drives[i].online;
         if (links[i].number == 0)
             continue;
         uint16_t *first = &heads[snapshot->drives[i].site.host];

@@ -44,8 +44,8 @@ export interface Drive {
   free_bytes: number;
   /** The last known size, also in that case. */
   size_bytes?: number | null;
-  /** The same for the drives of a host that are on one file system. */
-  file_system?: number;
+  /** The drives for data on its file system, which all repeat its sizes. */
+  sharers?: number;
   /** The volumes that use it; known only for the drives of the host that responded. */
   slots?: number;
   /** These five are absent if the drive's host did not report them. */
@@ -124,6 +124,8 @@ export interface Cluster extends Problems {
     seconds_left: number | null;
   } | null;
   write_state: { state: "ok" | "degraded" | "refused"; message: string; profile: string | null };
+  /** The file system with the most drives, if any has several. */
+  shared?: { message: string; survives: boolean } | null;
   network?: Network;
   redundancy: Redundancy;
 }

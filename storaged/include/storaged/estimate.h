@@ -59,7 +59,8 @@ static inline bool storage_usage_has_tiers(const struct storage_usage *usage)
 struct storage_estimate {
     struct storage_outlook before, after; /* of the class that the change names */
     /* Before the change: of that class in its tier, and of the first class of the other tier, or
-     * else of class 0. Fast drives count up to where they overflow. Zeros: no such tier. */
+     * else of class 0. Fast drives count up to where they overflow. Zeros: no such tier. Here,
+     * `stored_bytes` is what the tier's drives hold now, of whichever class. */
     struct storage_outlook tiers[TIER_COUNT];
     struct storage_usage usage;
     uint64_t move_bytes;     /* payload of shards copied or rebuilt on other drives */

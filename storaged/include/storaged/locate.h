@@ -15,20 +15,35 @@ struct other_drive {
     bool metadata_only;  /* its host lacks the storage role */
     bool fast;
     uint32_t file_system;                            /* as storage_file_system */
+    uint32_t sharers;                                /* only in a drive_listing */
     uint64_t total_bytes, free_bytes, reserve_bytes; /* as last reported; otherwise 0 */
 };
 /* The drives of other hosts: fills up to `max`, returns how many. The cluster forgets a failed
  * drive once its data is rebuilt, but its host does not, so this asks the members, which can take
  * a second.
- * *out_unknown_hosts did not respond; their drives are listed as far as this host knows them. */
+ * *out_unknown_hosts did not respond; their drives are listed as far as this host knows them. If it
+ * is NULL, no member is asked. */
 uint32_t storage_other_drives(struct io *io, const struct storage *storage, struct other_drive *out,
                               uint32_t max, uint32_t *out_unknown_hosts);
 
+/* The drives of all hosts. Sizes count for a total only if divided by `sharers`, the number of
+ * drives for data on the file system. That is at least 1, also if the file system is unknown. */
+struct drive_listing {
+    struct other_drive *of; /* first this host's, without `host`, `directory` and speeds */
+    uint32_t count, own_count, unknown_hosts;
+    struct {
+        uint32_t count;                    /* of the file systems with several drives */
+        uint32_t drives_max;               /* on one of them */
+        const struct other_drive *example; /* one of these drives */
+    } shared;
+};
+/* `asks_members` as storage_other_drives does. */
+struct drive_listing storage_list_drives(struct io *io, struct storage *storage, bool asks_members);
+void drive_listing_deinit(struct drive_listing *listing);
+
 /* A number that the drives of one host have in common if they are on one file system, whose space
- * must then count once. 0: unknown. That of an offline drive can be a guess. `host` is the drive's
- * node id, or 0 for this host. From reactor 0. */
-uint32_t storage_file_system(const struct storage *storage, const struct drive_id *drive,
-                             uint64_t host);
+ * must then count once. It is the last that the host reported to this process. 0: unknown. */
+uint32_t storage_file_system(const struct storage *storage, const struct drive_id *drive);
 
 /* The size of a drive of any host: `total_bytes` if it has reported that, or else the size with
  * which it was registered. 0: unknown. */

@@ -279,7 +279,7 @@ def test_a_killed_host_is_shown_offline_and_recovers(page, cluster, s3, noise):
     tolerated = "document.querySelectorAll('.stat > strong')[1].innerText"
     page.go("cluster")
     page.sign_in()
-    tour.check("cluster", "Healthy", "3 of 3", "6 of 6 drives online")
+    tour.check("cluster", "Healthy", "3 of 3", "6 of 6 drives online", "on one file system, whose loss the store")
     page.until(f"{tolerated}.includes('1 zone')")
     rate = "return parseFloat(document.querySelector('[aria-label=Requests] .legend strong').innerText)"
     assert eventually(lambda: s3.list_buckets() and page.run(rate), 60), "requests to another host are charted"

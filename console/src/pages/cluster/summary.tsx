@@ -16,7 +16,7 @@ import { useLoad } from "../../lib/use-load";
 import { useGlobalRights } from "../../shell/global-rights";
 import { Icon } from "../../ui/icon";
 import { Stat } from "../../ui/layout";
-import { TONE_ICONS, type Tone } from "../../ui/notice";
+import { Notice, TONE_ICONS, type Tone } from "../../ui/notice";
 import { Meter } from "../../ui/values";
 import { heldSpace } from "../buckets/usage";
 import { isOnline } from "./conditions";
@@ -46,14 +46,8 @@ function HeldSpace({ isCompressed }: { isCompressed: boolean }) {
 
 /** Adds up a size of the drives for data, in which each file system counts once. */
 function sumOnce(hosts: Host[], bytesOf: (drive: Drive) => number): number {
-  const sizes = new Map<string, number>();
-  for (const host of hosts) {
-    for (const drive of host.drives.filter((one) => !one.metadata_only)) {
-      const key = `${host.id} ${drive.file_system ?? drive.id}`;
-      sizes.set(key, Math.max(sizes.get(key) ?? 0, bytesOf(drive)));
-    }
-  }
-  return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
+  const drives = hosts.flatMap((host) => host.drives).filter((drive) => !drive.metadata_only);
+  return drives.reduce((sum, drive) => sum + bytesOf(drive) / (drive.sharers ?? 1), 0);
 }
 
 /** The usable capacity needs the metadata. Without it, the raw space stands in, if all drives report theirs. */
@@ -85,7 +79,7 @@ function SpaceStat({ hosts, capacity }: { hosts: Host[]; capacity: Capacity | un
   );
 }
 
-export function Summary({ cluster: { hosts, redundancy, health = "unknown" } }: { cluster: Cluster }) {
+export function Summary({ cluster: { hosts, redundancy, shared, health = "unknown" } }: { cluster: Cluster }) {
   const drives = hosts.flatMap((host) => host.drives);
   const atLeast = hosts.some(hasUnknownDrives) ? "at least " : "";
   const online = hosts.flatMap((host) => host.drives.filter((drive) => isOnline(host, drive)));
@@ -125,6 +119,7 @@ export function Summary({ cluster: { hosts, redundancy, health = "unknown" } }: 
           <SpaceStat hosts={hosts} capacity={capacity} />
         )}
       </div>
+      {shared && <Notice tone={shared.survives ? "info" : "warn"}>{shared.message}.</Notice>}
       {capacity?.tiers && <Tiers tiers={capacity.tiers} redundancy={redundancy} />}
     </>
   );

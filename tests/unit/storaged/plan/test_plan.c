@@ -899,6 +899,25 @@ static void a_shared_file_system_counts_once(void **state)
     assert_in_range(estimate.after.capacity_bytes, 12 * GIB - MIB, 12 * GIB + MIB);
 }
 
+static void a_change_must_fit_if_an_unknown_file_system_is_shared(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model->layout.profiles[0] = (struct redundancy){3, 1};
+    model_add_hosts(model, 1, 6, 12 * GIB, 0);
+    model_write(model, 31, GIB, false);
+    model->drives[5].online = false;
+    model->drives[5].room_bytes = 0;
+    assert_int_equal(estimate_profile(model, (struct redundancy){3, 3}).verdict, ESTIMATE_OK);
+
+    /* That needs over 10 GiB on each drive, which two lack if they have the same room. */
+    model->drives[5].may_share = true;
+    struct storage_estimate estimate = estimate_profile(model, (struct redundancy){3, 3});
+    assert_int_equal(estimate.verdict, ESTIMATE_NO_SPACE);
+    assert_non_null(strstr(estimate.refusal, "which is unknown"));
+    assert_int_equal(estimate_profile(model, (struct redundancy){3, 2}).verdict, ESTIMATE_OK);
+}
+
 static void jobs_share_the_room_of_a_file_system(void **state)
 {
     (void)state;
@@ -985,6 +1004,7 @@ int main(void)
         cmocka_unit_test(a_change_that_needs_the_margin_of_the_clients_is_refused),
         cmocka_unit_test(a_profile_that_cannot_be_spread_is_refused_with_the_limit),
         cmocka_unit_test(a_shared_file_system_counts_once),
+        cmocka_unit_test(a_change_must_fit_if_an_unknown_file_system_is_shared),
         cmocka_unit_test(jobs_share_the_room_of_a_file_system),
         cmocka_unit_test(an_offline_drive_does_not_inflate_the_capacity),
         cmocka_unit_test(the_remaining_work_excludes_what_jobs_have_written),

@@ -1,8 +1,9 @@
 # The whole node in the simulator. Longer runs: ./dev sim --seeds N --base SEED.
 add_compile_options(-O1)
 add_library(sim_support STATIC linearizability.c sim_admin_call.c sim_body.c sim_body_files.c
-            sim_client.c sim_encryption.c sim_ending.c sim_filling.c sim_request.c sim_seeds.c
-            sim_segment.c sim_story.c sim_story_ranges.c sim_tiers.c)
+            sim_census.c sim_client.c sim_encryption.c sim_ending.c sim_filling.c sim_long_outage.c
+            sim_request.c sim_sectors.c sim_seeds.c sim_segment.c sim_story.c sim_story_ranges.c
+            sim_tiers.c)
 target_include_directories(sim_support PUBLIC .)
 target_link_libraries(sim_support PUBLIC node cluster gateway s3 meta storaged kv runtime_sim base
                       PRIVATE node_admin node_backup meta_log storaged_format erasure
@@ -16,6 +17,7 @@ foreach(name availability backup backup_check catalog check cluster fencing firs
     target_link_libraries(sim_${name} PRIVATE sim_support)
 endforeach()
 target_sources(sim_node PRIVATE sim_drives.c)
+shale_see_private(sim_node runtime_sim)
 target_sources(sim_cluster PRIVATE sim_lifecycle.c sim_transitions.c sim_versions.c
                promise.c sim_scenarios.c sim_trial.c
                sim_admin.c sim_committed.c sim_events.c sim_packing.c sim_splits.c

@@ -222,6 +222,18 @@ uint32_t body_length(uint32_t bytes_max, uint64_t seed)
     return (bytes_max - 1) / boundary * boundary + (uint32_t)noise_draw(&random, 3) - 1;
 }
 
+bool body_run_is_small(uint64_t run_seed)
+{
+    return run_seed % 11 >= 8;
+}
+
+uint64_t body_next_compressible(uint64_t seed)
+{
+    while (kind_of(seed) != KIND_TEXT && kind_of(seed) != KIND_BLANK)
+        seed++;
+    return seed;
+}
+
 void body_fill(uint8_t *out, uint32_t bytes, uint64_t seed)
 {
     fill(out, bytes, seed, kind_of(seed));

@@ -22,6 +22,13 @@ void body_fill_distinct(uint8_t *out, uint32_t bytes, uint64_t seed);
 /* Distinct too, and takes its full size on the drives: noise with short heads, tails or runs. */
 void body_fill_dense(uint8_t *out, uint32_t bytes, uint64_t seed);
 
+/* In some runs of a simulation, all objects are small and compressible, so that headers and
+ * padding are most of what they take on the drives. */
+bool body_run_is_small(uint64_t run_seed);
+enum { BODY_SMALL_BYTES_MIN = 17 << 10, BODY_SMALL_BYTES_MAX = 100 << 10 };
+/* The first seed from this one on for which body_fill gives text or a blank. */
+uint64_t body_next_compressible(uint64_t seed);
+
 /* Random bytes. */
 void noise_fill(uint8_t *out, uint32_t bytes, uint64_t seed);
 /* Lines that shrink to less than a quarter. */

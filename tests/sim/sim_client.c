@@ -143,6 +143,37 @@ struct reply client_try(const struct ending *ending, const struct ending_host *h
     return call.reply;
 }
 
+struct visit {
+    const struct ending *ending;
+    const struct ending_host *host;
+    void (*run)(struct io *io, struct node *node, void *argument);
+    void *argument;
+    bool has_run, is_done;
+};
+
+static void visit_fiber(struct io *io, void *argument)
+{
+    struct visit *visit = argument;
+    struct node *node = visit->ending->acquire(io, visit->host->context);
+    if (node != NULL) {
+        (void)io_set_deadline(io, io_now_ns(io) + REQUEST_S * IO_NS_PER_S);
+        visit->run(io, node, visit->argument);
+        visit->ending->release(io, visit->host->context);
+    }
+    visit->has_run = node != NULL;
+    visit->is_done = true;
+}
+
+bool client_run_on(const struct ending *ending, const struct ending_host *host,
+                   void (*run)(struct io *io, struct node *node, void *argument), void *argument)
+{
+    struct visit visit = {.ending = ending, .host = host, .run = run, .argument = argument};
+    if (sim_spawn(host->machine, 0, visit_fiber, &visit) != OK ||
+        !sim_run(ending->sim, is_set, &visit.is_done, patience_end_ns(ending)))
+        client_fail(ending, "a call on a host hangs");
+    return visit.has_run;
+}
+
 static bool is_final(const struct ending *ending, unsigned status, uint64_t until_ns)
 {
     return (status != 0 && (status < 500 || status == 501)) || sim_now_ns(ending->sim) >= until_ns;

@@ -31,6 +31,9 @@ char *client_expect(const struct ending *ending, unsigned status, const char *me
 /* Likewise repeated, on any host with drives. */
 struct admin_response client_admin(const struct ending *ending, const char *method,
                                    const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Call `run` on the host's reactor 0. False: the host does not serve. */
+bool client_run_on(const struct ending *ending, const struct ending_host *host,
+                   void (*run)(struct io *io, struct node *node, void *argument), void *argument);
 
 /* The text of the first such element from `xml` on, or "". The caller frees it. */
 char *xml_text(const char *xml, const char *name);

@@ -1,9 +1,9 @@
 /* A cluster in the simulator: several whole nodes, each with disks, a clock and a network of its
  * own, and S3 clients that ask any of them. Hosts are killed, lose power, stand still, stop in
- * order, are cut off one way or both, lose a drive, have one swapped while they run, and are
- * emptied, one at a time while all others are whole. In the end everything is whole, and every host
- * gives every object bit for bit. Then comes the common ending (sim_ending.h), before which the
- * small drives of some seeds are filled (sim_filling.h).
+ * order, are cut off one way or both, lose a drive or a sector, have a drive swapped while they
+ * run, and are emptied, one at a time while all others are whole. In the end everything is whole,
+ * and every host gives every object bit for bit. Then comes the common ending (sim_ending.h),
+ * before which the small drives of some seeds are filled (sim_filling.h).
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
  *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
@@ -21,7 +21,7 @@
  * --splits splits and moves key ranges during any of these (sim_splits.h).
  * --snapshots takes, reads and restores snapshots, except with --promise (sim_snapshots.h).
  * --fast adds fast drives to the random faults, as some seeds do anyway (sim_cluster_tiers.h).
- * --outage precedes the random faults with a long outage of one of three hosts.
+ * --outage precedes the random faults with a long outage of one of three hosts, as in some seeds.
  * --slow draws hard disks and long, narrow links (runtime/sim_hardware.h).
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
@@ -32,17 +32,18 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/query_mode.h"
-#include "meta/settings.h"
 #include "runtime/sim_hardware.h"
 #include "sim_buckets.h"
 #include "sim_cluster_tiers.h"
 #include "sim_events.h"
 #include "sim_growth.h"
 #include "sim_leaks.h"
+#include "sim_long_outage.h"
 #include "sim_marks.h"
 #include "sim_packing.h"
 #include "sim_renames.h"
 #include "sim_scenarios.h"
+#include "sim_sectors.h"
 #include "sim_snapshots.h"
 #include "sim_splits.h"
 #include "sim_versions.h"
@@ -53,10 +54,9 @@
 
 #define SECRET "a secret of at least thirty-two characters"
 #define SECOND_NS IO_NS_PER_S
-enum { OUTAGE_S = 70, OUTAGE_ENTRIES = 600, OUTAGE_SEGMENT_BYTES = 256 << 10 };
 
 static const char *const fault_names[FAULT_COUNT] = {
-    "cut-off", "cut-one-way", "pause", "stop", "kill", "power", "drive", "swap", "empty"};
+    "cut-off", "cut-one-way", "pause", "stop", "kill", "power", "drive", "sector", "swap", "empty"};
 
 /* The first one is 1 when all is well, the others 0. */
 static const char *const gauges[] = {"shale_writes_state", "shale_volumes_repairing",
@@ -372,6 +372,11 @@ static bool write_key(struct io *io, struct world *world, struct key *key)
     static const uint32_t bytes_max[] = {100, 100, 20000, 40000, 40000, 200000, 900000, 1500000};
     if (content.seed != 0)
         content.bytes = body_length((uint32_t)draw(world, bytes_max[draw(world, 8)]), content.seed);
+    if (content.seed != 0 && body_run_is_small(world->seed)) {
+        content.seed = world->next_seed = body_next_compressible(content.seed);
+        content.bytes = BODY_SMALL_BYTES_MIN +
+                        (uint32_t)draw(world, BODY_SMALL_BYTES_MAX - BODY_SMALL_BYTES_MIN);
+    }
     return key_write(io, some_host(world), key, content);
 }
 
@@ -642,6 +647,48 @@ static void fail_drive(struct world *world, struct host *host)
     sim_clear_faults(host->machine);
 }
 
+struct scrub {
+    struct host *host;
+    bool is_done;
+};
+
+static void scrub_fiber(struct io *io, void *argument)
+{
+    struct scrub *scrub = argument;
+    struct node *node = host_acquire_node(io, scrub->host);
+    if (node == NULL || sectors_scrub(io, node) != OK)
+        die(scrub->host->world, "cannot scrub", scrub->host->name);
+    host_release_node(io, scrub->host);
+    scrub->is_done = true;
+}
+
+static bool is_scrubbed(void *scrub)
+{
+    return ((const struct scrub *)scrub)->is_done;
+}
+
+/* A start and a scrub find the damage, so that none is left for the next loss. */
+static void spoil_sector(struct world *world, struct host *host)
+{
+    if (host->drive_count == 0)
+        return;
+    bool is_sole_replica = world->list.count == 2 && host->number == 0;
+    const char *drive = sim_directories[draw(world, host->drive_count)];
+    host->has_bad_data |=
+        sector_spoil(world->sim, host->machine, drive,
+                     SECTOR_DATA | (is_sole_replica ? 0 : SECTOR_METADATA)) == SECTOR_DATA;
+    (void)sim_run(world->sim, clients_ended, world,
+                  sim_now_ns(world->sim) + draw(world, 10 * SECOND_NS));
+    host_end(host, draw(world, 2) == 0);
+    host_start(host);
+    wait_until_whole(world, "after a bad sector");
+    struct scrub scrub = {.host = host};
+    if (sim_spawn(host->machine, 0, scrub_fiber, &scrub) != OK ||
+        !sim_run(world->sim, is_scrubbed, &scrub, sim_now_ns(world->sim) + 300 * SECOND_NS))
+        die(world, "the scrub does not end on", host->name);
+    sim_clear_faults(host->machine);
+}
+
 struct swap {
     struct host *host;
     const char *directory;
@@ -713,6 +760,9 @@ static void strike(struct world *world, struct host *host, enum fault fault)
     case FAULT_DRIVE:
         fail_drive(world, host);
         break;
+    case FAULT_SECTOR:
+        spoil_sector(world, host);
+        return;
     case FAULT_SWAP:
         swap_drives(world, host);
         return;
@@ -727,19 +777,11 @@ static void strike(struct world *world, struct host *host, enum fault fault)
     host->hurt = false;
 }
 
-/* The clients write too slowly to outrun what is kept for an absent voter. */
 static void grow_log_fiber(struct io *io, void *argument)
 {
-    static const uint8_t filler[META_SETTING_BYTES_MAX];
     struct host *host = argument;
-    struct node *node = host_acquire_node(io, host);
-    for (unsigned i = 0; i <= OUTAGE_ENTRIES; i++) {
-        struct slice value = slice_of(filler, i < OUTAGE_ENTRIES ? sizeof filler : 0);
-        while (meta_setting_put(io, node_meta_client(node), SETTING_ROOT_VARIABLES, 2, NULL,
-                                value) != OK)
-            if (io_sleep_ms(io, 100) != OK)
-                die(host->world, "two hosts do not commit:", host->name);
-    }
+    if (outage_grow_log(io, host_acquire_node(io, host)) != OK)
+        die(host->world, "two hosts do not commit:", host->name);
     host_release_node(io, host);
 }
 
@@ -783,7 +825,8 @@ static void inject(struct world *world)
     enum fault fault = (enum fault)draw(world, FAULT_COUNT);
     struct host *host = some_host(world);
     /* Of two hosts the first has the voters: without it the operator decides. */
-    if (world->list.count == 2 && host->number == 0 && fault >= FAULT_DRIVE)
+    if (world->list.count == 2 && host->number == 0 && fault >= FAULT_DRIVE &&
+        fault != FAULT_SECTOR)
         fault = FAULT_POWER;
     if (fault >= FAULT_DRIVE)
         wait_until_whole(world, "before a loss");
@@ -841,10 +884,11 @@ static void free_world(struct world *world)
     for (unsigned i = 0; i < world->host_count; i++)
         world->hosts[i].stopping = true;
     run_until(world, hosts_ended, 100, "the hosts do not stop");
-    for (unsigned i = 0; i < world->host_count; i++) { /* I454: no fault here alters stored bytes */
+    for (unsigned i = 0; i < world->host_count; i++) { /* I454 */
         struct metrics *metrics = world->hosts[i].metrics;
         if (counter_value(metrics_counter(metrics, "shale_storage_corrupt_cells_total", NULL, "")) >
-            0)
+                0 &&
+            !world->hosts[i].has_bad_data)
             die(world, "a host has counted damage that nothing caused", "");
     }
     for (unsigned i = 0; i < world->host_count; i++) {
@@ -1041,7 +1085,9 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                      struct split_counts *split_counts, struct snapshot_counts *snapshot_counts)
 {
     struct world *world = mem_new(struct world);
-    unsigned hosts = given->has_outage ? 3 : (unsigned)given->hosts;
+    bool has_outage =
+        given->has_outage || (seed % 10 == 8 && given->hosts == 0 && !excludes_tiers(given));
+    unsigned hosts = has_outage ? 3 : (unsigned)given->hosts;
     *world = (struct world){.seed = seed,
                             .next_seed = seed << 20,
                             .versions = given->versions,
@@ -1049,12 +1095,12 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .packs = given->packs,
                             .races = given->renames,
                             .is_timed = given->scenarios != 0 || given->growth,
-                            .has_outage = given->has_outage,
-                            .log_segment_bytes = given->has_outage ? OUTAGE_SEGMENT_BYTES : 0,
+                            .has_outage = has_outage,
+                            .log_segment_bytes = has_outage ? OUTAGE_SEGMENT_BYTES : 0,
                             .verbose = given->verbose};
     /* The random faults wait for a cluster that accepts writes, so they must not fill it. */
-    bool needs_space = world->is_timed || given->splits || given->versions || given->snapshots ||
-                       given->has_outage;
+    bool needs_space =
+        world->is_timed || given->splits || given->versions || given->snapshots || has_outage;
     world->has_tiers =
         given->has_fast_drives || (!excludes_tiers(given) && seed % 7 >= 5 && seed % 8 != 5);
     if (world->has_tiers)
@@ -1114,7 +1160,7 @@ int main(int argc, char **argv)
     printf("sim_cluster: %" PRIu64 " seeds, %" PRIu64 " writes acknowledged, %" PRIu64
            " unknown, %" PRIu64 " refused, %" PRIu64 " reads verified,",
            given.seeds, totals->acknowledged, totals->unknown, totals->refused, totals->verified);
-    if (given.has_outage)
+    if (given.has_outage || totals->outages > 0)
         printf(" %" PRIu64 " outages that needed a copy,", totals->outages);
     if (given.packs)
         printf(" %" PRIu64 " versions packed,", totals->packed);

@@ -27,6 +27,7 @@ enum fault {
     FAULT_KILL,
     FAULT_POWER,
     FAULT_DRIVE,
+    FAULT_SECTOR,
     FAULT_SWAP,
     FAULT_EMPTY,
     FAULT_COUNT,
@@ -61,8 +62,9 @@ struct host {
     struct node *node; /* while it serves */
     struct fiber_group requests[REACTORS];
     bool running, stopping, hurt;
-    bool has_left; /* it has exited because it was removed */
-    bool is_alone; /* from its next start on, it runs without --cluster */
+    bool has_bad_data; /* a sector of a segment was spoiled */
+    bool has_left;     /* it has exited because it was removed */
+    bool is_alone;     /* from its next start on, it runs without --cluster */
 };
 
 struct operation;

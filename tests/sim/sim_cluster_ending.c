@@ -44,6 +44,7 @@ void world_finish(struct world *world, uint32_t members, void (*verify)(void *co
                             .seed = world->seed,
                             .hosts = hosts,
                             .encrypts = world->encrypts,
+                            .takes_census = true,
                             .stop = stop,
                             .start = start,
                             .acquire = acquire,

@@ -72,6 +72,18 @@ static bool make_ordinary(struct io *io, struct host *host, struct node *node)
     return set_tier(io, host->world, node, false);
 }
 
+static bool drain(struct io *io, struct host *host, struct node *node)
+{
+    (void)host;
+    return tiers_drain(io, node, UINT32_MAX) > 0;
+}
+
+static bool undrain(struct io *io, struct host *host, struct node *node)
+{
+    (void)host;
+    return tiers_undrain(io, node) == OK;
+}
+
 static void pause_some(struct io *io, struct world *world, unsigned seconds_max)
 {
     for (uint64_t left = draw(world, seconds_max); left > 0 && !world->clients_end; left--)
@@ -91,8 +103,11 @@ void cluster_tiers_fiber(struct io *io, void *argument)
         pause_some(io, world, 2 * CHANGE_S_MAX);
         if (world->clients_end)
             break;
-        (void)on_member(io, world, make_ordinary); /* either tier will do */
+        /* Either may fail, or take effect nevertheless. */
+        (void)on_member(io, world, draw(world, 2) == 0 ? make_ordinary : drain);
         pause_some(io, world, CHANGE_S_MAX / 3);
+        while (!on_member(io, world, undrain))
+            ;
     }
     world->clients_running--;
 }

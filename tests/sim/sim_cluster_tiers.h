@@ -1,5 +1,6 @@
 /* Fast drives under the random faults of sim_cluster (sim_tiers.h). /bucket has a fast class, which
- * sometimes changes its tier, and lifecycle moves the objects of the first client out of it. */
+ * sometimes changes its tier, and lifecycle moves the objects of the first client out of it.
+ * The fast drives of a host are sometimes drained. */
 #pragma once
 #include "sim_cluster.h"
 

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "meta/client.h"
 #include "runtime/sync.h"
+#include "sim_machine.h"
+#include "sim_sectors.h"
 
 enum {
     FLIPS_MAX = 8,
@@ -60,6 +62,12 @@ static bool would_end_quorum(const struct host *host, unsigned drive)
     return host->fast_count > 0 && ordinary == 4 && drive < ordinary && is_another_hurt;
 }
 
+/* It has the only voter, or may have. */
+static bool stands_alone(const struct host *host, const struct drive_place *drive)
+{
+    return host->drive_count == 2 && (host->voter > 1 || drive == &host->drives[host->voter]);
+}
+
 /* A drive that may be hurt now, or NULL. One that is hurt may be hit again. */
 static struct drive_place *choose_victim(struct host *host)
 {
@@ -68,8 +76,8 @@ static struct drive_place *choose_victim(struct host *host)
     unsigned count = 0;
     for (unsigned i = 0; i < host->drive_count; i++) {
         struct drive_place *drive = &host->drives[i];
-        bool stands_alone = host->drive_count == 2 && (host->voter == i || host->voter > 1);
-        if (!stands_alone && !would_end_quorum(host, i) && !drive->away && drive->hurt == again)
+        if (!stands_alone(host, drive) && !would_end_quorum(host, i) && !drive->away &&
+            drive->hurt == again)
             candidates[count++] = drive;
     }
     return count == 0 ? NULL : candidates[draw(host->world, count)];
@@ -88,6 +96,12 @@ static char *away_path(const struct drive_place *drive)
     return mem_format("/away%s", drive->directory + 1);
 }
 
+static bool has_replica(const struct host *host, const struct drive_place *drive)
+{
+    AUTO_STRING path = mem_format("%s/meta", drive->directory);
+    return sim_disk_stat(host->machine->disk, path, &(struct file_info){0}) == OK;
+}
+
 static void pull(struct host *host, struct drive_place *drive)
 {
     AUTO_STRING path = away_path(drive);
@@ -102,6 +116,22 @@ static void empty(struct host *host, struct drive_place *drive)
         return; /* a drive that was never made */
     if (sim_copy_directory(host->machine, "/empty", host->machine, drive->directory) != OK)
         die(host->world, "drive cannot be emptied", drive->directory);
+}
+
+/* The files in which a bad sector must be tolerated. */
+static unsigned redundant_files(const struct host *host, const struct drive_place *drive)
+{
+    bool is_sole_replica = host->drive_count == 1 || stands_alone(host, drive);
+    return (host->drive_count > 1 ? SECTOR_DATA : 0) | (is_sole_replica ? 0 : SECTOR_METADATA);
+}
+
+static void spoil(struct host *host, struct drive_place *drive)
+{
+    if (sector_spoil(host->world->sim, host->machine, drive->directory,
+                     redundant_files(host, drive)) == 0)
+        return;
+    note_hurt(host, drive, "has a bad sector");
+    host->world->sectors++;
 }
 
 /* --- while the node is off --- */
@@ -234,10 +264,16 @@ static void flip(struct host *host, struct drive_place *drive)
 
 void drives_hurt_while_off(struct host *host)
 {
-    struct drive_place *drive = choose_victim(host);
-    if (drive == NULL || !host->world->bucket_made)
+    if (!host->world->bucket_made)
         return;
-    switch (draw(host->world, 3)) {
+    uint64_t kind = draw(host->world, 5);
+    /* A sector may also go bad on a drive that the store cannot do without. */
+    struct drive_place *drive = kind >= 3 && !drives_are_hurt(host)
+                                    ? &host->drives[draw(host->world, host->drive_count)]
+                                    : choose_victim(host);
+    if (drive == NULL)
+        return;
+    switch (kind) {
     case 0:
         note_hurt(host, drive, "is away for a life");
         pull(host, drive);
@@ -246,11 +282,26 @@ void drives_hurt_while_off(struct host *host)
         note_hurt(host, drive, "is empty");
         empty(host, drive);
         break;
-    default: /* the rest of the draw */
+    case 2:
         note_hurt(host, drive, "has flipped bits");
         flip(host, drive);
         break;
+    default: /* the rest of the draw */
+        spoil(host, drive);
+        break;
     }
+}
+
+bool drives_begin_outage(struct host *host)
+{
+    struct drive_place *drive = NULL;
+    for (unsigned i = 0; i < 2 * DRIVES_MAX && (drive == NULL || !has_replica(host, drive)); i++)
+        drive = choose_victim(host);
+    if (drive == NULL || !host->world->bucket_made)
+        return false;
+    note_hurt(host, drive, "is away for long");
+    pull(host, drive);
+    return true;
 }
 
 void drives_take_away(struct host *host)
@@ -287,7 +338,7 @@ static bool strike(struct host *host)
     struct drive_place *drive = choose_victim(host);
     if (drive == NULL)
         return false;
-    uint64_t kind = draw(host->world, DRIVE_FAULT_COUNT + (host->world->bucket_made ? 3 : 0));
+    uint64_t kind = draw(host->world, DRIVE_FAULT_COUNT + (host->world->bucket_made ? 5 : 0));
     if (kind < DRIVE_FAULT_COUNT) {
         AUTO_STRING prefix = mem_format("%s%s", drive->directory, parts[draw(host->world, 3)]);
         struct sim_fault fault = drive_faults[kind].fault;
@@ -298,9 +349,11 @@ static bool strike(struct host *host)
     } else if (kind == DRIVE_FAULT_COUNT) {
         note_hurt(host, drive, "is pulled");
         pull(host, drive);
-    } else {
+    } else if (kind <= DRIVE_FAULT_COUNT + 2) {
         note_hurt(host, drive, "is emptied");
         empty(host, drive);
+    } else {
+        spoil(host, drive);
     }
     return true;
 }
@@ -394,28 +447,13 @@ static void wait_until_whole(struct io *io, struct host *host)
     }
 }
 
-static bool scrub_runs(struct io *io, struct host *host)
-{
-    struct scrub_status scrub[STORAGE_DRIVES_MAX];
-    uint32_t count = storage_scrub_state(io, node_storage(host->node), scrub, STORAGE_DRIVES_MAX);
-    bool runs = false;
-    for (uint32_t i = 0; i < count; i++)
-        runs = runs || scrub[i].running;
-    return runs;
-}
-
 void drives_become_whole(struct io *io, struct host *host)
 {
     wait_until_whole(io, host);
     if (io_canceled(io))
         return;
-    (void)storage_scrub(io, node_storage(host->node)); /* only reads: nothing to wait for */
-    for (unsigned i = 0; scrub_runs(io, host); i++) {
-        if (io_sleep_ms(io, 1000) != OK)
-            return;
-        if (i == MEND_SECONDS)
-            die(host->world, "scrub does not end", "");
-    }
+    if (sectors_scrub(io, host->node) != OK && !io_canceled(io))
+        die(host->world, "scrub does not end", "");
     wait_until_whole(io, host);
     if (io_canceled(io))
         return;

@@ -13,8 +13,10 @@ void drives_prepare(struct host *host);
 unsigned drives_hurt_max(const struct host *host);
 bool drives_are_hurt(const struct host *host);
 
-/* The node is off: take one away for a life, empty it, or flip bits. */
+/* The node is off: take one away for a life, empty it, flip bits or spoil a sector. */
 void drives_hurt_while_off(struct host *host);
+/* The node is off: take one away for a life, if possible one with a replica. False: none may go. */
+bool drives_begin_outage(struct host *host);
 /* Run a life in which something happens to a drive at some event. */
 void drives_hurt_while_running(struct host *host, uint64_t life_events, uint64_t until_ns);
 /* The node is off: drives that were away are back. */

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "base/text_list.h"
 #include "kv/memory.h"
+#include "sim_census.h"
 #include "sim_client.h"
 #include "sim_encryption.h"
 #include "sim_machine.h"
@@ -369,7 +370,6 @@ static struct remainder delete_everything(const struct ending *ending)
 {
     struct remainder remainder = {0};
     AUTO_VALUE(bytes) buckets = {.max = NAMES_BYTES_MAX};
-    release_holds(ending);
     client_list_buckets(ending, &buckets);
     TEXT_LIST_EACH (bucket, &buckets)
         delete_bucket(ending, bucket, &remainder);
@@ -536,6 +536,9 @@ void ending_run(const struct ending *ending)
         read_bucket(ending, bucket);
     if (ending->verify != NULL)
         ending->verify(ending->context);
+    release_holds(ending);
+    if (ending->takes_census)
+        census_check_status(ending);
     log_info("ending: delete");
     await_space(ending, delete_everything(ending));
     log_info("ending: write");

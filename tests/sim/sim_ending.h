@@ -3,11 +3,12 @@
  *
  *   1. stops all hosts, cleanly or not and idle or not, and starts them in a random order;
  *   2. reads every version, and expects those that were listed before the stop;
- *   3. deletes all snapshots, uploads, versions, markers and buckets that are not locked;
- *   4. waits until the simulated disks, not the product's reports, show the space returned;
- *   5. writes and compresses through every host, reads it back, and streams unknown lengths.
+ *   3. with `takes_census`, compares the status with the disks, also after a drain (sim_census.h);
+ *   4. deletes all snapshots, uploads, versions, markers and buckets that are not locked;
+ *   5. waits until the simulated disks, not the product's reports, show the space returned;
+ *   6. writes and compresses through every host, reads it back, and streams unknown lengths.
  *
- * It uses only S3 and the admin API, and aborts the process if a step fails. */
+ * Except in the census, it uses only S3 and the admin API. It aborts if a step fails. */
 #pragma once
 #include "sim_request.h"
 
@@ -29,6 +30,7 @@ struct ending {
     uint32_t host_count;
     bool encrypts;      /* sim_encryption.h */
     bool has_lost_data; /* beyond the redundancy, so a listed version may be unreadable */
+    bool takes_census;
 
     /* Return once the server has ended; it may have already. Not clean: a crash. */
     void (*stop)(void *host, bool is_clean);

@@ -12,7 +12,8 @@
  * --slow draws a model of hard disks (runtime/sim_hardware.h). --splits gives the keys of each
  * client a key range of their own, while the clients run. With --fast, and in some seeds without
  * it, three or four of eight drives are fast. The bucket then has a fast class, which sometimes
- * changes its tier, and lifecycle moves the objects of the first client out of it.
+ * changes its tier, and lifecycle moves the objects of the first client out of it. A fast drive is
+ * drained in some lives. In some seeds, a drive stays away until the logs are cut.
  *
  * Each key belongs to one client fiber, so what a key may hold is a short list: the last
  * acknowledged state, and the states of requests since then whose outcome nobody was told.
@@ -31,6 +32,7 @@
 #include "sim_drives.h"
 #include "sim_encryption.h"
 #include "sim_filling.h"
+#include "sim_long_outage.h"
 #include "sim_marks.h"
 #include "sim_segment.h"
 #include "sim_tiers.h"
@@ -234,10 +236,26 @@ static uint32_t draw_bytes(struct world *world)
     }
 }
 
+static struct content draw_small_content(struct world *world)
+{
+    uint64_t seed = body_next_compressible(world->next_seed);
+    uint64_t more_bytes = draw(world, BODY_SMALL_BYTES_MAX - BODY_SMALL_BYTES_MIN);
+    world->next_seed = seed + 1;
+    return (struct content){
+        .exists = true, .seed = seed, .bytes = BODY_SMALL_BYTES_MIN + (uint32_t)more_bytes};
+}
+
+static struct content draw_content(struct world *world)
+{
+    uint64_t seed = world->next_seed++;
+    return (struct content){
+        .exists = true, .seed = seed, .bytes = body_length(draw_bytes(world), seed)};
+}
+
 static void put_object(struct io *io, struct world *world, struct key_state *key)
 {
-    struct content content = {.exists = true, .seed = world->next_seed++};
-    content.bytes = body_length(draw_bytes(world), content.seed);
+    struct content content =
+        world->has_small_bodies ? draw_small_content(world) : draw_content(world);
     AUTO_STRING write = mem_format("%" PRIu64, content.seed);
     bool conditional = draw(world, 10) == 0;
     uint8_t *body = mem_alloc(content.bytes + 8);
@@ -370,7 +388,9 @@ static void multipart(struct io *io, struct world *world, struct key_state *key)
     struct content content = {.exists = true, .seed = world->next_seed++};
     uint32_t last = body_length(1 + (uint32_t)draw(world, 400 << 10), content.seed);
     content.bytes = (part_count - 1) * PART_BYTES_MIN + last;
-    content.parts = part_count;
+    if (world->has_small_bodies)
+        content = draw_small_content(world);
+    content.parts = world->has_small_bodies ? 1 : part_count;
     write_parts(io, world, key, content, NULL);
 }
 
@@ -689,14 +709,26 @@ static void serve(struct io *io, struct world *world)
 {
     while (!world->bucket_made && !io_canceled(io) && world->running)
         make_bucket(io, world);
+    bool has_tiers = world->host.fast_count > 0;
+    bool mends = world->purpose == PURPOSE_MEND || world->purpose == PURPOSE_AUDIT;
+    while (has_tiers && mends && tiers_undrain(io, world->host.node) != OK &&
+           io_sleep_ms(io, 1000) == OK)
+        ;
     switch (world->purpose) {
     case PURPOSE_SERVE:
-        if (world->host.fast_count > 0)
+        if (has_tiers)
             (void)set_tier(io, &world->host, draw(world, 3) > 0); /* either tier will do */
+        if (has_tiers && draw(world, 3) == 0)
+            (void)tiers_drain(io, world->host.node, 1); /* it may be refused */
         if (draw(world, 2) == 0)
             (void)node_purge_request(io, world->host.node); /* the life may be ending */
         verify_all(io, world);
         serve_clients_and_split(io, world);
+        break;
+    case PURPOSE_OUTAGE:
+        if (outage_grow_log(io, world->host.node) != OK || io_sleep_ms(io, OUTAGE_S * 1000) != OK)
+            die(world, "the log does not grow", "");
+        read_all(io, world);
         break;
     case PURPOSE_MEND:
         read_all(io, world);
@@ -706,7 +738,7 @@ static void serve(struct io *io, struct world *world)
     case PURPOSE_AUDIT:
         if (world->host.drive_count > 1)
             drives_become_whole(io, &world->host);
-        if (world->host.fast_count > 0)
+        if (has_tiers)
             await_tiers(io, &world->host);
         verify_all(io, world);
         audit(io, world);
@@ -731,7 +763,7 @@ static struct node_options node_options(const struct host *host,
     const struct world *world = host->world;
     struct node_options options =
         sim_node_options(directories, host->drive_count, host->stores, host->metrics);
-    options.log_segment_bytes = 0; /* they grow */
+    options.log_segment_bytes = world->has_outage ? OUTAGE_SEGMENT_BYTES : 0; /* 0: they grow */
     options.day_ms = SIM_DAY_MS;
     if (host->fast_count > 0) {
         options.fast_drives =
@@ -900,6 +932,8 @@ static void live_quietly(struct host *host, enum purpose purpose)
     if (!sim_run(world->sim, life_ended, host, until_ns))
         die(world, "life does not end", "");
     sim_stop(host->machine);
+    if (!world->lies)
+        sim_clear_faults(host->machine);
 }
 
 static void between_lives(struct host *host)
@@ -910,8 +944,20 @@ static void between_lives(struct host *host)
         live_quietly(host, PURPOSE_MEND);
         sim_power_on(host->machine);
     }
-    if (host->drive_count > 1 && draw(world, 2) == 0)
+    if (!world->lies && draw(world, 2) == 0)
         drives_hurt_while_off(host);
+}
+
+/* The drive returns in the next life, which may have other faults. */
+static void outlast_logs(struct host *host)
+{
+    drives_put_back(host);
+    if (!drives_begin_outage(host))
+        return;
+    live_quietly(host, PURPOSE_OUTAGE);
+    sim_power_on(host->machine);
+    drives_put_back(host);
+    host->world->outages++;
 }
 
 /* Everything can be read with any drives gone that the redundancy bears. */
@@ -1007,6 +1053,7 @@ static void finish(struct host *host, uint64_t seed)
                                        .directory_count = host->drive_count},
         .host_count = 1,
         .encrypts = world->encrypts,
+        .takes_census = true,
         .stop = stop_for_ending,
         .start = start_for_ending,
         .acquire = acquire_node,
@@ -1059,6 +1106,8 @@ static void add_totals(struct world *totals, const struct world *world)
     totals->verified += world->verified;
     totals->hurts += world->hurts;
     totals->mended += world->mended;
+    totals->sectors += world->sectors;
+    totals->outages += world->outages;
 }
 
 static void make_world(struct world *world, uint64_t seed, const struct run *run)
@@ -1104,6 +1153,7 @@ static uint64_t run_seed(uint64_t seed, const struct run *run, struct world *tot
     struct world world = {.verbose = run->verbose,
                           .encrypts = run->encrypts,
                           .splits = run->splits,
+                          .has_small_bodies = body_run_is_small(seed),
                           .next_seed = (seed << 20) + 1, /* 0 names no write */
                           .lies = run->mutant != NULL,
                           .host = {.world = &world, .drive_count = run->drives},
@@ -1118,10 +1168,13 @@ static uint64_t run_seed(uint64_t seed, const struct run *run, struct world *tot
     }
     if (seed % 4 == 2 && world.host.drive_count == 1)
         world.disk_bytes = (seed % 8 == 2 ? UINT64_C(128) : 64) << 20;
+    world.has_outage = seed % 7 == 3 && world.host.drive_count > 1;
     make_world(&world, seed, run);
     for (unsigned life = 0; life < run->lives; life++) {
         live(&world.host, life + 1 == run->lives ? ORDERLY : draw_ending(&world));
         between_lives(&world.host);
+        if (world.has_outage && life + 2 == run->lives)
+            outlast_logs(&world.host);
     }
     drives_put_back(&world.host);
     live_quietly(&world.host, PURPOSE_AUDIT);
@@ -1202,11 +1255,13 @@ int main(int argc, char **argv)
             return 1;
         }
     }
-    printf("sim_node: %llu seeds, %llu writes acknowledged, %llu unknown, %llu refused, %llu reads "
-           "verified, %llu drives hurt, %llu times whole again\n",
-           (unsigned long long)seeds, (unsigned long long)totals.acknowledged,
-           (unsigned long long)totals.unknown, (unsigned long long)totals.refused,
-           (unsigned long long)totals.verified, (unsigned long long)totals.hurts,
-           (unsigned long long)totals.mended);
+    printf(
+        "sim_node: %llu seeds, %llu writes acknowledged, %llu unknown, %llu refused, %llu reads "
+        "verified, %llu drives hurt, %llu times whole again, %llu bad sectors, %llu long outages\n",
+        (unsigned long long)seeds, (unsigned long long)totals.acknowledged,
+        (unsigned long long)totals.unknown, (unsigned long long)totals.refused,
+        (unsigned long long)totals.verified, (unsigned long long)totals.hurts,
+        (unsigned long long)totals.mended, (unsigned long long)totals.sectors,
+        (unsigned long long)totals.outages);
     return 0;
 }

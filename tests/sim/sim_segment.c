@@ -40,6 +40,9 @@ void stored_records_read(const struct sim_file *file, struct stored_record **rec
          offset = sim_file_next_data(file, offset + RECORD_ALIGN_BYTES)) {
         if (!read_record(file, &header.identity, offset, bytes, &record))
             continue;
+        uint64_t end = record.kind == RECORD_ONE_SHOT
+                           ? offset + RECORD_HEADER_BYTES + record_align(record.payload_bytes)
+                           : offset + record_claimed_bytes(bytes, &header.identity);
         *records = mem_resize(*records, (*count + 1) * sizeof **records);
         struct stored_record *stored = &(*records)[(*count)++];
         *stored = (struct stored_record){
@@ -47,11 +50,26 @@ void stored_records_read(const struct sim_file *file, struct stored_record **rec
             .drive = header.identity.drive,
             .epoch = record.epoch,
             .bucket_id = record.hint.bucket_id,
+            .bytes = end - record.offset,
             .payload_bytes = record.payload_bytes,
             .slot = record.slot,
             .data_shards = record.data_shards,
             .parity_shards = record.parity_shards,
         };
+    }
+}
+
+void stored_records_of_drive(struct sim_machine *machine, const char *drive,
+                             struct stored_record **records, uint32_t *count)
+{
+    AUTO_STRING directory = mem_format("%s/segments", drive);
+    AUTO_VALUE(bytes) names = {.max = 1 << 20};
+    (void)sim_disk_list(machine->disk, directory, &names); /* no directory, no segments */
+    TEXT_LIST_EACH (name, &names) {
+        AUTO_STRING path = mem_format("%s/%s", directory, name);
+        AUTO(sim_node) node = NULL;
+        if (sim_disk_open(machine->disk, path, 0, &node) == OK)
+            stored_records_read(sim_node_file(node), records, count);
     }
 }
 

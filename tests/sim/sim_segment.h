@@ -11,6 +11,7 @@ struct stored_record {
     struct drive_id drive;
     uint64_t epoch;
     uint64_t bucket_id; /* for which the block was written */
+    uint64_t bytes;     /* in the file, with its header, padding and footer */
     uint32_t payload_bytes;
     uint8_t slot, data_shards, parity_shards;
 };
@@ -18,6 +19,9 @@ struct stored_record {
 /* Append the file's records to an array that the caller frees with mem_free. */
 void stored_records_read(const struct sim_file *file, struct stored_record **records,
                          uint32_t *count);
+/* The same for all segments of a drive. */
+void stored_records_of_drive(struct sim_machine *machine, const char *drive,
+                             struct stored_record **records, uint32_t *count);
 
 /* What the segments of a drive take, without their headers. */
 struct segment_space {

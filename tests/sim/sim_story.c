@@ -358,6 +358,7 @@ void world_end(struct world *world, void (*verify)(void *context), void *context
                             .hosts = hosts,
                             .encrypts = world->encrypts,
                             .has_lost_data = world->has_lost_data,
+                            .takes_census = world->takes_census,
                             .stop = stop_for_ending,
                             .start = start_for_ending,
                             .acquire = acquire_node,

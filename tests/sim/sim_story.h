@@ -43,6 +43,7 @@ struct world {
     uint64_t day_ms;              /* likewise, of lifecycle rules; 0: a day */
     bool abandons_seal_key;       /* likewise */
     bool encrypts, has_lost_data; /* as in struct ending */
+    bool takes_census;            /* likewise */
     bool varies_bodies;           /* in call_s3; otherwise they are dense (sim_body.h) */
     const char *lacks_ending;     /* why this story cannot have one; NULL: it can */
     struct host hosts[HOSTS_MAX];

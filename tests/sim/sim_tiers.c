@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "runtime/deadline.h"
 #include "sim_admin_call.h"
+#include "sim_census.h"
 #include "storaged/audit.h"
 #include "storaged/backlog.h"
 #include "storaged/profiles.h"
@@ -35,6 +36,31 @@ bool tiers_set_bucket(struct io *io, struct node *node, struct metrics *metrics,
     return response.status == 200;
 }
 
+uint32_t tiers_drain(struct io *io, struct node *node, uint32_t count_max)
+{
+    SCOPED_TIMEOUT(io, TIMEOUT_NS);
+    struct storage *storage = node_storage(node);
+    struct drive_status drives[STORAGE_DRIVES_MAX];
+    uint32_t drive_count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < drive_count && count < count_max; i++)
+        count += drives[i].fast && storage_drain(io, storage, &drives[i].id, true) == OK;
+    log_info("operator: drains fast drives count=%u", count);
+    return count;
+}
+
+enum err tiers_undrain(struct io *io, struct node *node)
+{
+    SCOPED_TIMEOUT(io, TIMEOUT_NS);
+    AUTO(drive_page) drives = NULL;
+    TRY(meta_drive_list(io, node_meta_client(node), &drives));
+    for (uint32_t i = 0; i < drives->count; i++) {
+        if (drives->drives[i].fast && drives->drives[i].standing == DRIVE_DRAINING)
+            TRY(storage_drain(io, node_storage(node), &drives->drives[i].id, false));
+    }
+    return OK;
+}
+
 /* --- the oracle --- */
 
 _Noreturn static void violate(const char *what)
@@ -48,26 +74,6 @@ struct census {
     unsigned misplaced;
     struct tier_promise survives[2]; /* the least; UINT_MAX: there is no such volume */
 };
-
-static unsigned hosts_survived(uint64_t *hosts, unsigned count, unsigned parity)
-{
-    for (unsigned failures = 0, lost = 0;; failures++) {
-        unsigned most = 0;
-        uint64_t largest = 0;
-        for (unsigned i = 0; i < count; i++) {
-            unsigned shards = 0;
-            for (unsigned j = 0; hosts[i] != 0 && j < count; j++)
-                shards += hosts[j] == hosts[i];
-            largest = shards > most ? hosts[i] : largest;
-            most = MAX(most, shards);
-        }
-        lost += most;
-        if (lost > parity || most == 0)
-            return failures;
-        for (unsigned i = 0; i < count; i++)
-            hosts[i] = hosts[i] == largest ? 0 : hosts[i];
-    }
-}
 
 static void add_volume(struct census *census, const struct volume *volume, bool fast,
                        const struct drive_page *drives)
@@ -85,7 +91,7 @@ static void add_volume(struct census *census, const struct volume *volume, bool 
         }
     }
     struct tier_promise *least = &census->survives[fast];
-    unsigned survived = hosts_survived(hosts, width, volume->parity_shards);
+    unsigned survived = (unsigned)survival_of(hosts, width, volume->data_shards).hosts;
     census->misplaced += is_misplaced;
     least->drives = MIN(least->drives, volume->parity_shards);
     least->hosts = MIN(least->hosts, survived);

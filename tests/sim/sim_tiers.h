@@ -20,6 +20,11 @@ enum err tiers_set_class(struct io *io, struct node *node, struct redundancy pro
 bool tiers_set_bucket(struct io *io, struct node *node, struct metrics *metrics,
                       const char *bucket);
 
+/* Drain up to `count_max` of this host's fast drives. Returns how many were accepted. */
+uint32_t tiers_drain(struct io *io, struct node *node, uint32_t count_max);
+/* Cancel the drains of all fast drives of the cluster. */
+enum err tiers_undrain(struct io *io, struct node *node);
+
 /* The failures that the blocks of a tier must survive while all drives are online. */
 struct tier_promise {
     unsigned drives, hosts;

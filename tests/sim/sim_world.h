@@ -48,10 +48,11 @@ struct drive_place {
 /* What a life is for. */
 enum purpose {
     PURPOSE_SERVE,
-    PURPOSE_MEND,  /* become whole again */
-    PURPOSE_AUDIT, /* the same, then nothing may be left that no object needs */
-    PURPOSE_READ,  /* everything, with drives taken away */
-    PURPOSE_END,   /* serve the common ending */
+    PURPOSE_OUTAGE, /* log so much that a drive that is away needs a copy */
+    PURPOSE_MEND,   /* become whole again */
+    PURPOSE_AUDIT,  /* the same, then nothing may be left that no object needs */
+    PURPOSE_READ,   /* everything, with drives taken away */
+    PURPOSE_END,    /* serve the common ending */
 };
 
 /* A machine with its drives, and the node that runs there. */
@@ -77,7 +78,7 @@ struct world {
     uint64_t disk_bytes; /* of a small drive, which fills up; 0: a large one */
     struct key_state keys[KEYS];
     uint64_t next_seed;
-    uint64_t acknowledged, unknown, refused, verified, hurts, mended;
+    uint64_t acknowledged, unknown, refused, verified, hurts, mended, sectors, outages;
     struct open_upload uploads[UPLOADS_MAX];
     uint32_t upload_count;
     unsigned last_writes; /* that are still due before the common ending */
@@ -86,6 +87,8 @@ struct world {
     bool lies;     /* a mutant runs */
     bool encrypts; /* sim_encryption.h */
     bool splits;
+    bool has_small_bodies; /* sim_body.h */
+    bool has_outage;
     bool bucket_made;
     bool has_read_all; /* in the common ending */
     bool running;      /* clients go on */

@@ -4,9 +4,12 @@
 #include "backup_runner.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "s3/json_fields.h"
+#include "sim_long_outage.h"
+#include "sim_sectors.h"
 #include "sim_tiers.h"
 
-enum { STEPS = 8, FIRST_PUTS = 16, STEP_MS_MAX = 4000, LONG_ABSENCE_S = 70 };
+enum { STEPS = 8, FIRST_PUTS = 16, STEP_MS_MAX = 4000, REPAIRED_S = 3 };
 
 static const struct history_bucket *draw_bucket(struct run *run)
 {
@@ -66,8 +69,29 @@ static void add_bucket(struct run *run)
         history_put(run, &run->history.buckets[run->history.bucket_count - 1], size);
 }
 
+static enum err drain_fast(struct io *io, struct host *host, void *count)
+{
+    *(uint64_t *)count += tiers_drain(io, host->node, UINT32_MAX);
+    return OK;
+}
+
+static enum err undrain_fast(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    return tiers_undrain(io, host->node);
+}
+
+static void move_fast_shards(struct run *run)
+{
+    CHECK(&run->world, on(run_ready_host(run), drain_fast, &run->totals[TOTAL_FAST_DRAINS]) == OK);
+    pass_time(&run->world, 3 * SECOND_NS);
+    CHECK(&run->world, on(run_ready_host(run), undrain_fast, NULL) == OK);
+}
+
 static void move_shards(struct run *run)
 {
+    if (run->fast_profile.data_shards > 0)
+        move_fast_shards(run);
     AUTO_VALUE(admin_response) response = run_admin(run, "GET", "/drives");
     const json_t *others = json_object_get(response.body, "others");
     size_t count = json_array_size(others);
@@ -159,6 +183,46 @@ static void back_up(struct run *run)
     run->totals[TOTAL_BACKUPS]++;
 }
 
+static enum err scrub(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    (void)io_set_deadline(io, UINT64_MAX);
+    return sectors_scrub(io, host->node);
+}
+
+static bool is_repaired(struct run *run)
+{
+    AUTO_VALUE(admin_response) status = run_admin(run, "GET", "/cluster");
+    const json_t *data = json_object_get(status.body, "data");
+    const json_t *metadata =
+        json_object_get(json_object_get(status.body, "redundancy"), "metadata");
+    return json_is_object(data) && number_of(data, "degraded_blocks") == 0 &&
+           strcmp(text_of(metadata, "state"), "ok") == 0;
+}
+
+/* A start and a scrub must repair it: the oracle counts only the disaster's damage. */
+static void spoil_sector(struct run *run)
+{
+    struct world *world = &run->world;
+    unsigned number = run_draw_host(run, run_started_hosts(run));
+    struct host *host = &world->hosts[number];
+    const char *drive = drives[run_draw(run, world->drive_count)];
+    if (sector_spoil(world->sim, host->machine, drive, SECTOR_DATA | SECTOR_METADATA) == 0)
+        return;
+    run->totals[TOTAL_SECTORS]++;
+    run_stop(run, 1U << number);
+    run_start(run, 1U << number);
+    (void)run_ready_host(run);
+    CHECK(world, on(host, scrub, NULL) == OK);
+    for (unsigned second = 0, good = 0; good < REPAIRED_S; second++) {
+        if (second == PATIENCE_S)
+            run_fail(run, "a bad sector of %s is not repaired", host->name);
+        pass_time(world, SECOND_NS);
+        good = is_repaired(run) ? good + 1 : 0;
+    }
+    sim_clear_faults(host->machine);
+}
+
 static const struct activity {
     const char *name;
     void (*run)(struct run *run);
@@ -176,6 +240,13 @@ static const struct activity {
 
 /* --- staleness --- */
 
+static enum err grow_log(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    (void)io_set_deadline(io, io_now_ns(io) + PATIENCE_S * SECOND_NS);
+    return outage_grow_log(io, host->node);
+}
+
 /* Only as many as the cluster tolerates. */
 static void lose_contact(struct run *run)
 {
@@ -189,7 +260,12 @@ static void lose_contact(struct run *run)
     run->lagging |= 1U << host;
     run_stop(run, run->lagging);
     run->totals[TOTAL_LAGGING]++;
-    pass_time(&run->world, (run_draw(run, 12) == 0 ? LONG_ABSENCE_S : 3) * SECOND_NS);
+    pass_time(&run->world, 3 * SECOND_NS);
+    if (run_draw(run, 12) == 0) {
+        CHECK(&run->world, on(run_ready_host(run), grow_log, NULL) == OK);
+        pass_time(&run->world, OUTAGE_S * SECOND_NS);
+        run->totals[TOTAL_LONG_OUTAGES]++;
+    }
     if (run_draw(run, 4) == 0) /* otherwise few replicas would miss a repacking */
         thin_out_packs(run);
 }
@@ -225,6 +301,8 @@ void activity_run(struct run *run, struct activity_needs needs)
     }
     create_bucket(run);
     put_some(run, FIRST_PUTS);
+    if (run->complications.bad_sector) /* while no host is away */
+        spoil_sector(run);
     for (unsigned step = 0; step < STEPS; step++) {
         const struct activity *activity =
             &activities[run_draw(run, sizeof activities / sizeof activities[0])];

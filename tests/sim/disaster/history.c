@@ -80,7 +80,9 @@ static struct bytes content_of(const struct history *history, unsigned change)
 {
     uint32_t bytes = history->changes[change].bytes;
     struct bytes content = {.max = bytes};
-    body_fill_distinct(bytes_extend(&content, bytes), bytes, change);
+    bool is_text =
+        history->has_text_bodies && bytes >= BODY_SMALL_BYTES_MIN && bytes <= BODY_SMALL_BYTES_MAX;
+    (is_text ? text_fill : body_fill_distinct)(bytes_extend(&content, bytes), bytes, change);
     return content;
 }
 

@@ -36,6 +36,7 @@ struct history {
     struct client_change changes[CHANGES_MAX];
     unsigned bucket_count, item_count, last;
     unsigned before_disaster; /* the last change that may be lost */
+    bool has_text_bodies;     /* in its small blocks (sim_body.h) */
     bool has_backup;
     unsigned backed_up; /* the last change before a completed backup was requested */
 };

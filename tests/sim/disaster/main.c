@@ -15,6 +15,7 @@
 #include "node/fencing.h"
 #include "operator.h"
 #include "oracle.h"
+#include "sim_long_outage.h"
 #include "sim_seeds.h"
 #include "sim_tiers.h"
 
@@ -34,7 +35,7 @@ static void configure(struct host *host, struct node_options *options)
     unsigned number = (unsigned)(host - run->world.hosts);
     if (run->meta_hosts != run->storage_hosts)
         options->roles = set_has(run->meta_hosts, number) ? HOST_ROLE_META : HOST_ROLE_STORAGE;
-    options->log_segment_bytes = 256 << 10;
+    options->log_segment_bytes = OUTAGE_SEGMENT_BYTES;
     options->storage_segment_bytes = run->complications.two_blocks ? 16 << 20 : 4 << 20;
     options->checks_mounts = true;
     options->fast_drives = run->fast_profile.data_shards > 0 ? 1 + run->world.seed / 4 % 2 : 0;
@@ -196,7 +197,7 @@ static void end(struct run *run, const struct client_view *view)
 {
     if (run->fast_profile.data_shards > 0)
         await_tiers(run);
-    run->world.encrypts = true;
+    run->world.encrypts = run->world.takes_census = true;
     for (unsigned i = 0; i < view->count; i++)
         run->world.has_lost_data |= view->versions[i].status != 200;
     world_end(&run->world, verify, &(struct outcome){run, view});
@@ -209,6 +210,7 @@ static void draw_complications(struct run *run)
     run->complications.two_blocks = run_draw(run, 4) == 0;
     run->complications.full_survivor = run_draw(run, 4) == 0;
     run->complications.second_disaster = run_draw(run, 4) == 0;
+    run->complications.bad_sector = run_draw(run, 4) == 0;
 }
 
 /* Before the first recovery is accepted. It destroys replicas, but no hosts. */
@@ -242,6 +244,7 @@ static void run_seed(struct seed_options options, uint64_t *totals)
         draw_complications(run);
     run->random = options.seed << 20;
     run->totals = totals;
+    run->history.has_text_bodies = body_run_is_small(options.seed);
     create_cluster(run, options.is_fast);
     struct damage damage = damage_draw(run);
     activity_run(run, (struct activity_needs){damage.hits_ranges, damage.spares_no_root});

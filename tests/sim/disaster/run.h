@@ -32,6 +32,9 @@ enum { RUN_HOSTS_MAX = 8 };
     X(REWRAPPED, "data keys rewrapped")                                                            \
     X(BACKUPS, "backups")                                                                          \
     X(LAGGING, "lagging hosts")                                                                    \
+    X(LONG_OUTAGES, "long outages")                                                                \
+    X(SECTORS, "bad sectors")                                                                      \
+    X(FAST_DRAINS, "drains of fast drives")                                                        \
     X(ROOT_DOWN, "roots without a majority")                                                       \
     X(ROOT_GONE, "roots without a replica")                                                        \
     X(RANGE_DOWN, "ranges without a majority")                                                     \
@@ -72,7 +75,7 @@ struct run {
     struct redundancy fast_profile; /* of FAST_CLASS, on one drive of each host; zeros: none */
     bool has_register, has_accepted;
     struct {
-        bool two_blocks, full_survivor, second_disaster;
+        bool two_blocks, full_survivor, second_disaster, bad_sector;
     } complications;
     struct readiness_report readiness[RUN_HOSTS_MAX];
     struct host *backup_host;       /* has the destination, outside its drives */

@@ -945,7 +945,14 @@ static void identity_story(struct io *io, void *argument)
     CHECK(single_start(io, single, true, 'a') == ERR_EXISTS);
     single_stop(io, single);
     CHECK(single_start(io, single, false, 'b') == ERR_MISMATCH);
-    CHECK(sim_flip_bit(single->machine, "/meta/identity", 300) == OK);
+    static const uint64_t bits[] = {300, 8 * 4096 + 300}; /* in each copy */
+    for (unsigned i = 0; i < 2; i++) { /* each start mends one */
+        CHECK(sim_flip_bit(single->machine, "/meta/identity", bits[i]) == OK);
+        CHECK(single_start(io, single, false, 'a') == OK);
+        single_stop(io, single);
+    }
+    for (unsigned i = 0; i < 2; i++)
+        CHECK(sim_flip_bit(single->machine, "/meta/identity", bits[i]) == OK);
     CHECK(single_start(io, single, false, 'a') == ERR_CORRUPT);
     CHECK(sim_flip_bit(single->machine, "/meta/identity", 300) == OK);
     kv_memory_world_free(single->stores);

@@ -110,8 +110,7 @@ static enum err build_child(struct io *io, struct child *child, const struct met
     if (!raft_membership_is_voter(&child->copy.seed.membership, parent->options.replica_id))
         return OK;
     TRY(group_check_room(io, child->successor->drive, &child->copy, false));
-    AUTO_STRING path = mem_format("%s/" PENDING_PREFIX "%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64,
-                                  parent->directory, range->id, index, child->copy.id);
+    AUTO_STRING path = server_pending_path(parent, range->id, index);
     AUTO(metrics) metrics = metrics_new();
     struct meta_server_options options = parent->options;
     options.directory = path;

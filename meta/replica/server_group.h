@@ -23,11 +23,6 @@ struct server_seams {
     /* Send to a peer in another process; called on the home reactor, does not wait, borrows the
      * message. */
     void (*send)(void *context, uint64_t to, struct slice message);
-    /* Called before each acknowledgement and each read, on any reactor, on a fiber of its own
-     * where that matters; may wait. Not OK: the incarnation of the metadata service is over:
-     * writes end with ERR_OUTCOME_UNKNOWN, reads with ERR_FENCED. NULL: the
-     * process answers for itself. */
-    enum err (*confirm)(struct io *io, void *context);
     void *context;
     uint64_t retain_log_bytes;  /* always kept */
     uint64_t lag_log_bytes_max; /* kept at most for members that lag */

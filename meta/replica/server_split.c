@@ -36,10 +36,10 @@ struct pending {
     uint64_t child, index;
 };
 
-static char *pending_path(const struct meta_server *server, struct pending pending)
+char *server_pending_path(const struct meta_server *parent, uint64_t child, uint64_t index)
 {
     return mem_format("%s/" PENDING_PREFIX "%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64,
-                      server->directory, pending.child, pending.index, server->boot);
+                      parent->directory, child, index, parent->boot);
 }
 
 static bool parse_pending(const char *name, struct pending *out_pending)
@@ -116,7 +116,7 @@ enum err server_split_prepare(struct io *io, struct meta_server *server, uint64_
     if (server->reads_only ||
         !raft_membership_has(&seed.seed.membership, server->options.replica_id))
         return OK;
-    AUTO_STRING path = pending_path(server, pending);
+    AUTO_STRING path = server_pending_path(server, pending.child, pending.index);
     AUTO(metrics) metrics = metrics_new();
     struct meta_server_options options = server->options;
     options.directory = path;

@@ -16,6 +16,8 @@ enum { RANGE_SEGMENT_BYTES = 8 << 20 };
 /* The log segments of a range, given the size that is configured. For both, 0 lets them grow. */
 uint64_t range_log_segment_bytes(uint64_t configured_bytes);
 
+/* The pending directory of a child, for a parent whose store will then be at `index`. */
+char *server_pending_path(const struct meta_server *parent, uint64_t child, uint64_t index);
 /* Create the pending directory for `entry`, which is the next to be applied and splits off `child`.
  * Does nothing if this replica is no member at that entry. */
 enum err server_split_prepare(struct io *io, struct meta_server *server, uint64_t child,

@@ -81,11 +81,12 @@ static enum err wait_until_serving(struct io *io, struct meta_server *server)
 /* With several voters, it may return before there is a leader. */
 static enum err meta_server_start_group(struct io *io, const struct meta_server_options *options,
                                         const struct server_seams *seams,
+                                        enum err (*confirm)(struct io *io, void *context),
                                         struct meta_server **out_server)
 {
     struct meta_group *group = mem_new(struct meta_group);
     group_init(io, group, options->metrics);
-    group->lease = (struct meta_lease_hook){.await = seams->confirm, .context = seams->context};
+    group->lease = (struct meta_lease_hook){.await = confirm, .context = seams->context};
     struct meta_server *server = NULL;
     enum err err = server_start_in(io, options, seams, group, &server);
     if (err != OK) {
@@ -239,7 +240,6 @@ static enum err node_start(struct io *io, struct node *node)
         membership.voters[i] = i + 1;
     struct server_seams group = {.membership = &membership,
                                  .send = send_message,
-                                 .confirm = world->confirm_refuses ? confirm : NULL,
                                  .context = node,
                                  .retain_log_bytes = world->node_count > 1 ? 1 << 30 : 0};
     struct meta_server_options options = {.directory = "/meta",
@@ -263,7 +263,8 @@ static enum err node_start(struct io *io, struct node *node)
     }
     options.create = found != OK;
     options.kv = kv_memory_provider(node->stores);
-    return meta_server_start_group(io, &options, &group, &node->server);
+    return meta_server_start_group(io, &options, &group, world->confirm_refuses ? confirm : NULL,
+                                   &node->server);
 }
 
 static void node_fiber(struct io *io, void *argument)
@@ -693,7 +694,7 @@ static enum err confirm_unless_refused(struct io *io, void *context)
 
 static enum err single_start(struct io *io, struct single *single, bool create, char cluster)
 {
-    struct server_seams group = {.confirm = confirm_unless_refused, .context = single};
+    struct server_seams group = {.context = single};
     struct meta_server_options options = {.directory = single->directory,
                                           .cluster_id = {(uint8_t)cluster},
                                           .replica_id = 9,
@@ -703,7 +704,7 @@ static enum err single_start(struct io *io, struct single *single, bool create, 
                                           .metrics = single->metrics,
                                           .log_segment_bytes = META_LOG_SEGMENT_BYTES_MIN,
                                           .flush_log_bytes = 100000};
-    TRY(meta_server_start_group(io, &options, &group, &single->server));
+    TRY(meta_server_start_group(io, &options, &group, confirm_unless_refused, &single->server));
     single->client = meta_client_new(single->server->group);
     struct bucket bucket = {0};
     enum err err = meta_bucket_create(io, single->client, SLICE_LITERAL("bucket"),
@@ -946,7 +947,7 @@ static void identity_story(struct io *io, void *argument)
     single_stop(io, single);
     CHECK(single_start(io, single, false, 'b') == ERR_MISMATCH);
     static const uint64_t bits[] = {300, 8 * 4096 + 300}; /* in each copy */
-    for (unsigned i = 0; i < 2; i++) { /* each start mends one */
+    for (unsigned i = 0; i < 2; i++) {                    /* each start mends one */
         CHECK(sim_flip_bit(single->machine, "/meta/identity", bits[i]) == OK);
         CHECK(single_start(io, single, false, 'a') == OK);
         single_stop(io, single);
@@ -1219,12 +1220,13 @@ static void real_fiber(struct io *io, void *argument)
                                           .kv = kv_provider_rocks(),
                                           .metrics = run->metrics,
                                           .log_segment_bytes = 1 << 20};
-    enum err err = meta_server_start_group(io, &options, &(struct server_seams){0}, &server);
+    enum err err = meta_server_start_group(io, &options, &(struct server_seams){0}, NULL, &server);
     if (err != OK || !meta_server_ready(server))
         abort();
     struct meta_server *second = NULL;
     options.create = false;
-    if (meta_server_start_group(io, &options, &(struct server_seams){0}, &second) != ERR_LOCKED)
+    if (meta_server_start_group(io, &options, &(struct server_seams){0}, NULL, &second) !=
+        ERR_LOCKED)
         abort();
     run->client = meta_client_new(server->group);
     struct bucket bucket;

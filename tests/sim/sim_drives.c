@@ -122,7 +122,8 @@ static void empty(struct host *host, struct drive_place *drive)
 static unsigned redundant_files(const struct host *host, const struct drive_place *drive)
 {
     bool is_sole_replica = host->drive_count == 1 || stands_alone(host, drive);
-    return (host->drive_count > 1 ? SECTOR_DATA : 0) | (is_sole_replica ? 0 : SECTOR_METADATA);
+    return (host->drive_count > 1 ? SECTOR_DATA : 0) |
+           (is_sole_replica && !host->has_parity ? 0 : SECTOR_METADATA);
 }
 
 static void spoil(struct host *host, struct drive_place *drive)
@@ -266,7 +267,7 @@ void drives_hurt_while_off(struct host *host)
 {
     if (!host->world->bucket_made)
         return;
-    uint64_t kind = draw(host->world, 5);
+    uint64_t kind = host->has_parity ? 3 : draw(host->world, 5);
     /* A sector may also go bad on a drive that the store cannot do without. */
     struct drive_place *drive = kind >= 3 && !drives_are_hurt(host)
                                     ? &host->drives[draw(host->world, host->drive_count)]

@@ -880,6 +880,7 @@ static void begin_life(struct host *host, enum purpose purpose)
     world->is_idle = false;
     host->ended = false;
     host->copy_full = false;
+    host->has_parity = false;
     host->node = NULL;
     if (sim_spawn(host->machine, 0, node_fiber, host) != OK)
         die(world, "no fiber", "");
@@ -917,6 +918,9 @@ static void live(struct host *host, enum stop_kind ending)
         run_until_idle(host);
     if (host->ended && !world->faulty)
         die(world, "node ended by itself", "");
+    host->has_parity =
+        idles && host->drive_count == 1 &&
+        gauge_value(metrics_gauge(host->metrics, "shale_meta_replicas_unprotected", NULL, "")) == 0;
     end_life(host, ending, until_ns + LIFE_NS_MAX);
     if (!world->lies)
         sim_clear_faults(host->machine);
@@ -944,7 +948,7 @@ static void between_lives(struct host *host)
         live_quietly(host, PURPOSE_MEND);
         sim_power_on(host->machine);
     }
-    if (!world->lies && draw(world, 2) == 0)
+    if (!world->lies && (host->has_parity || draw(world, 2) == 0))
         drives_hurt_while_off(host);
 }
 

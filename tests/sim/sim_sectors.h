@@ -8,7 +8,7 @@
 /* The files of a drive, by what must exist elsewhere for their damage to be tolerated. */
 enum sector_files {
     SECTOR_DATA = 1 << 0,     /* segments; the block's other shards */
-    SECTOR_METADATA = 1 << 1, /* the logs and all small files; another replica */
+    SECTOR_METADATA = 1 << 1, /* the logs and all small files; another replica, or parity */
 };
 
 /* Spoil a written sector of 512 or 4096 bytes in one of a drive's `files`, also while its server

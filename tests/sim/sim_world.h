@@ -65,9 +65,10 @@ struct host {
     struct drive_place drives[DRIVES_MAX];
     unsigned drive_count;
     unsigned fast_count; /* the last so many of them */
-    unsigned voter; /* of two drives: the one with the only voter; drive_count: not known yet */
-    bool ended;     /* the node fiber is through */
-    bool copy_full; /* of two drives: the one without the voter had no space in this life */
+    unsigned voter;  /* of two drives: the one with the only voter; drive_count: not known yet */
+    bool ended;      /* the node fiber is through */
+    bool copy_full;  /* of two drives: the one without the voter had no space in this life */
+    bool has_parity; /* its only drive had it throughout when the last life ended */
 };
 
 /* What clients did, and what they are to find. */

@@ -75,6 +75,15 @@ static bool has_faster_drive(const struct node_metadata *metadata, const struct 
     return false;
 }
 
+/* The second of two hosts has a single replica, which is a learner. */
+static bool votes_elsewhere(const struct node_metadata *metadata)
+{
+    struct meta_voters voters = {0};
+    if (metadata->cluster != NULL && metadata->group != NULL)
+        meta_group_voters(metadata->group, &voters);
+    return voters.current.count > 0 && voters.current.of[0].host != 0;
+}
+
 static enum err list_drives(const struct node_metadata *metadata, struct group_drives *out)
 {
     out->count = storage_drives(metadata->home, metadata->storage, out->status, STORAGE_DRIVES_MAX);
@@ -90,7 +99,9 @@ static enum err list_drives(const struct node_metadata *metadata, struct group_d
     bool has_one_replica =
         metadata->cluster != NULL && cluster_hosts_listed(metadata->cluster->cluster) >= 3 &&
         (metadata->group == NULL || meta_group_eligible_hosts(metadata->group) >= 3);
-    bool others = roomy >= (has_one_replica ? 1 : storage_roomy_drives_min(members));
+    bool others =
+        roomy >=
+        (has_one_replica || votes_elsewhere(metadata) ? 1 : storage_roomy_drives_min(members));
     for (uint32_t i = 0; i < out->count; i++) {
         const struct drive_status *status = &out->status[i];
         /* If all drives are draining, the host is leaving, and its removal moves the replicas. */
@@ -277,6 +288,7 @@ static enum err start(struct io *io, const struct node_options *options,
             metadata_peers_seam(cluster->metadata, storage_identity_of(metadata->storage)->node_id);
     struct meta_group_options group = {
         .create = !traces.replica && !elsewhere,
+        .creates_latest = cluster == NULL && !options->holds_upgrade,
         .replicaless = replicaless,
         .peers = cluster != NULL ? &peers : NULL,
         /* The metadata is never repaired later than the data. */
@@ -307,7 +319,10 @@ enum err node_metadata_start(struct io *io, const struct node_options *options,
                              struct node_metadata *metadata)
 {
     AUTO_FREE struct group_drives *list = mem_new(struct group_drives);
-    return start(io, options, metadata, list);
+    TRY(start(io, options, metadata, list));
+    if (votes_elsewhere(metadata)) /* which the first list could not know */
+        node_metadata_drives_changed(metadata);
+    return OK;
 }
 
 /* --- markers --- */

@@ -120,6 +120,11 @@ void meta_group_voters(const struct meta_group *group, struct meta_voters *out_v
     if (membership != NULL) {
         locate_all(group, membership->voters, membership->voter_count, &out_voters->current);
         locate_all(group, membership->old_voters, membership->old_voter_count, &out_voters->former);
+        /* A sole voter can write only what all its learners can. */
+        for (uint32_t i = 0;
+             raft_membership_has_sole_voter(membership) && i < membership->learner_count; i++)
+            out_voters->current.of[0].is_full |=
+                group_replica_space(group, membership->learners[i]) != SPACE_FOR_ALL;
     }
     out_voters->wanted = count_wanted(group, &out_voters->current);
     out_voters->lacks_learner = membership != NULL && membership->learner_count == 0 &&

@@ -85,6 +85,7 @@ struct meta_group_options {
     /* No metadata exists anywhere: make the first replica. Without it, a host of several that has
      * none gets a copy from another one. */
     bool create;
+    bool creates_latest; /* as in struct meta_server_options */
     /* This host never makes a replica, and needs no drives. One that its drives already hold runs
      * until the leader has moved it to another host. Requires `peers`, and excludes `create`. */
     bool replicaless;

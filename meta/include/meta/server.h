@@ -15,6 +15,7 @@ struct meta_server;
 struct meta_server_options {
     const char *directory; /* holds log/ and state/ of the replica; made when `create` */
     bool create;           /* first start: the directory must be empty or missing */
+    bool creates_latest;   /* with `create`: the store has, or gets, the latest feature level */
     uint8_t cluster_id[16];
     uint64_t replica_id; /* random, made at format */
     uint64_t group_id;

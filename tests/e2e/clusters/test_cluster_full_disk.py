@@ -8,6 +8,7 @@ import pytest
 from helpers.alerts import assert_fire, scrape
 from helpers.commands import admin
 from helpers.disk_space import fill_disk
+from helpers.problems import gauges
 from helpers.wire import eventually, request
 
 SECONDS_MAX = 120
@@ -133,3 +134,42 @@ def test_gateways_serve_reads_while_both_followers_are_full(loop_disk, new_role_
         (disk.mount_point / "filler").unlink()
     assert eventually(lambda: put("a") == put("z") == 200, SECONDS_MAX)
     assert_serves(gateway)
+
+
+def start_two_hosts(new_cluster, loop_disk, drives):
+    """The disk has the learner of the second."""
+    disk = loop_disk(1100)
+    cluster = new_cluster(2, drives)
+    first, second = cluster.hosts
+    second.directories[0] = disk.mount_point / "drive"
+    cluster.start().wait_until_whole()
+    assert eventually(lambda: f"learners={drives}" in first.log(), 60)
+    assert (second.directories[0] / "meta/identity").exists()
+    assert request(first, "PUT", "data").status == 200
+    assert request(first, "PUT", "data", "first", body=SMALL).status == 200
+    return first, second, disk
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("stopped", [False, True], ids=["running", "stopped"])
+def test_a_full_learner_moves_to_the_other_drive_of_its_host(loop_disk, new_cluster, stopped):
+    first, second, disk = start_two_hosts(new_cluster, loop_disk, drives=2)
+    if stopped:
+        second.stop()
+    fill_disk(disk)
+    if stopped:
+        second.start()
+    assert eventually(lambda: (second.directories[1] / "meta/identity").exists(), 30)
+    assert eventually(lambda: not (second.directories[0] / "meta").exists(), 30)
+    assert_serves(first)
+
+
+@pytest.mark.full
+def test_the_status_says_that_a_full_learner_blocks_new_objects(loop_disk, new_cluster):
+    first, second, disk = start_two_hosts(new_cluster, loop_disk, drives=1)
+    fill_disk(disk)
+    assert eventually(lambda: request(first, "PUT", "data", "key", body=SMALL).status == 507, 30)
+    assert eventually(lambda: gauges(first)["writes_refused"] == gauges(second)["writes_refused"] == 1, 30)
+    (disk.mount_point / "filler").unlink()
+    assert eventually(lambda: not gauges(first)["writes_refused"], 60)
+    assert_serves(first)

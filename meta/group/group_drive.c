@@ -107,6 +107,7 @@ enum err group_create_first(struct io *io, struct reconciler *r, struct group_dr
     TRY(io_remove_tree(io, drive->directory));
     struct meta_server_options options =
         group_server_options(r, drive, group_new_replica_id(io), true);
+    options.creates_latest = r->options.creates_latest;
     struct server_seams seams = group_server_seams(io, r, drive);
     return server_start_in(io, &options, &seams, r->group, &drive->server);
 }

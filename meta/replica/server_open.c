@@ -292,6 +292,8 @@ static enum err create_group(struct io *io, struct meta_server *server)
     const struct raft_membership *membership = server->seams.membership;
     const struct server_seed *seed = server->seams.seed;
     uint64_t ticket = 0;
+    server->parity.is_log_allowed = server->options.creates_latest;
+    meta_log_set_parity(server->log, server->options.creates_latest);
     if (seed != NULL)
         TRY(meta_log_create_group(server->log, server->options.group_id, seed->index, seed->term,
                                   &seed->membership, &ticket));

@@ -121,6 +121,7 @@ enum err server_split_prepare(struct io *io, struct meta_server *server, uint64_
     struct meta_server_options options = server->options;
     options.directory = path;
     options.group_id = child;
+    options.creates_latest = server->parity.is_log_allowed;
     options.metrics = metrics;
     options.log_segment_bytes = range_log_segment_bytes(options.log_segment_bytes);
     TRY(server_create_files(io, &options, &seed.seed));

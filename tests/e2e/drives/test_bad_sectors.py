@@ -21,10 +21,10 @@ BODIES = {f"{letter}{n}": incompressible(SIZES[n % len(SIZES)], n) for letter in
 ENCRYPTED = {"x-amz-server-side-encryption": "AES256"}  # under a key that follows from the seal key
 
 
-def is_protected(drive):
-    """Each log is down to one segment and its spares, which repeat their headers."""
-    logs = [list(log.glob("segment-*")) for log in drive.glob("**/meta/log")]
-    return all(len(log) == 3 and all(any(one.read_bytes()[-SECTOR_BYTES:]) for one in sorted(log)[1:]) for log in logs)
+def has_spares(log):
+    """They repeat their headers."""
+    segments = [one.read_bytes() for one in sorted(log.glob("segment-*"))]
+    return len(segments) >= 3 and all(one[-SECTOR_BYTES:] == one[:SECTOR_BYTES] for one in segments[-2:])
 
 
 def fill(server):
@@ -39,8 +39,7 @@ def fill(server):
     assert request(server.start(), "PUT", "data").status == 200
     put([*list(BODIES)[::2], "deleted"])
     split(server, "data", "m")
-    assert eventually(lambda: not list(server.directories[0].glob("**/log/segment-0000000000000001")), 30)
-    assert eventually(lambda: is_protected(server.directories[0]), 30)
+    assert eventually(lambda: all(map(has_spares, server.directories[0].glob("**/meta/log"))), 30)
     put(list(BODIES)[1::2])
     assert request(server, "DELETE", "data", "deleted").status == 204
     server.kill9()
@@ -118,6 +117,14 @@ def test_a_sector_of_zeros_or_noise_in_any_file_costs_nothing(original, new_serv
         check_start(server, f"{make.__name__} at {offset} of {relative}")
 
 
+def test_a_new_store_has_parity_from_its_first_write(new_server):
+    server = new_server().start()
+    assert request(server, "PUT", "data").status == 200
+    server.kill9()
+    overwrite(server.directories[0] / "meta/log/segment-0000000000000001", SECTOR_BYTES, bytes)
+    assert request(server.start(), "HEAD", "data").status == 200
+
+
 @pytest.mark.full
 def test_an_unreadable_sector_in_any_file_costs_nothing(original, new_server, tmp_path):
     if why := loop_disks_missing():
@@ -159,11 +166,12 @@ def test_a_full_drive_gives_up_parity_and_says_so(loop_disk, new_server):
     drive.mkdir()
     server = new_server(drive).start()
     assert request(server, "PUT", "data").status == 200
-    assert eventually(lambda: list(drive.rglob("*.sst.parity")))
+    server.restart()
+    assert list(drive.glob("meta/**/*.sst.parity"))
     assert gauges(server)["metadata_unprotected"] == 0
     fill_disk(disk)
     assert eventually(lambda: server.metrics()["shale_meta_replicas_unprotected"] == 1, 30)
-    assert not list(drive.rglob("*.parity"))
+    assert eventually(lambda: not list(drive.rglob("*.parity")))
     (disk.mount_point / "filler").unlink()
     assert eventually(lambda: server.metrics()["shale_meta_replicas_unprotected"] == 0, 30)
     assert all(table.with_suffix(".sst.parity").exists() for table in drive.glob("meta/**/*.sst"))

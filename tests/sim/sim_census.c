@@ -148,7 +148,8 @@ static struct survival count_block(struct census *census, const struct shards *s
 {
     enum { PAGE_BYTES = 4096, FRAMING_PAGES_MAX = 3 };
     uint64_t hosts[META_SHARDS_MAX];
-    unsigned count = 0;
+    uint64_t bytes = 0;
+    unsigned count = 0, fast_count = 0;
     for (unsigned slot = 0; slot < volume->data_shards + volume->parity_shards; slot++) {
         const struct shard *shard = find_shard(shards, volume, block->id.sequence, slot);
         const struct drive_record *drive = find_drive(drives, &volume->slots[slot]);
@@ -158,12 +159,17 @@ static struct survival count_block(struct census *census, const struct shards *s
             continue;
         }
         hosts[count++] = shard->host;
-        census->bytes[drive->fast] += shard->record.bytes;
+        bytes += shard->record.bytes;
+        fast_count += drive->fast;
         census->net_bytes += shard->record.bytes * volume->data_shards /
                              (volume->data_shards + volume->parity_shards);
         census->fast_hosts |= (uint64_t)drive->fast << shard->host;
         census->draining_shards += drive->standing == DRIVE_DRAINING;
     }
+    /* The status divides a block that lies in both tiers by its shards, whatever their sizes. */
+    uint64_t fast_bytes = count > 0 ? bytes * fast_count / count : 0;
+    census->bytes[true] += fast_bytes;
+    census->bytes[false] += bytes - fast_bytes;
     return survival_of(hosts, count, volume->data_shards);
 }
 

@@ -22,6 +22,6 @@ add_subdirectory(survey)
 
 # The life cycle of the storage service, and its RPC handlers.
 shale_library(storaged
-    SOURCES removal.c serve.c server.c
+    SOURCES drive_listing.c removal.c serve.c server.c
     USES storaged_repair storaged_survey Threads::Threads
     EXPORTS storaged_headers)

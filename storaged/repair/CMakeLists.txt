@@ -7,5 +7,5 @@ shale_module(storaged_repair
             size_cache.c snapshot.c snapshot_targets.c throttle.c timeouts.c worker.c
             audit_cache.c last_copies.c stray_records.c snapshot_unreadable.c impact.c weak_packs.c
             lease_closing.c free_lists.c missed_frees.c orphan_batch.c orphan_search.c orphans.c
-            job_pass.c prefetch.c verdict.c error_reports.c file_systems.c usage.c
+            job_pass.c prefetch.c verdict.c error_reports.c usage.c
     EXPORTS storaged_block storaged_plan)

@@ -12,6 +12,12 @@
 
 #define ASK_NS IO_NS_PER_S
 
+uint32_t storage_file_system(const struct storage *storage, const struct drive_id *drive)
+{
+    const struct target *target = targets_find(storage, drive);
+    return target != NULL ? target->file_system : 0;
+}
+
 static enum drive_state state_of(const struct target *target)
 {
     if (!target_is_ok(target))

@@ -1,16 +1,10 @@
-/* Which drives are directories of one file system; see storaged/locate.h. */
+/* The drives of all hosts, and which of them share a file system; see storaged/locate.h. */
 #include "storaged/locate.h"
 
 #include "base/mem.h"
 #include "storage.h"
 #include <stdlib.h>
 #include <string.h>
-
-uint32_t storage_file_system(const struct storage *storage, const struct drive_id *drive)
-{
-    const struct target *target = targets_find(storage, drive);
-    return target != NULL ? target->file_system : 0;
-}
 
 static int compare_file_systems(const void *a, const void *b)
 {

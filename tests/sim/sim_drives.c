@@ -132,6 +132,7 @@ static void spoil(struct host *host, struct drive_place *drive)
                      redundant_files(host, drive)) == 0)
         return;
     note_hurt(host, drive, "has a bad sector");
+    drive->hurt = host->drive_count > 1; /* a drive that is hurt may be lost next */
     host->world->sectors++;
 }
 

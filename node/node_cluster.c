@@ -26,16 +26,28 @@ enum { KIND_SEAL_KEY = 0x010, KIND_FORMAT_VERSION = 0x028 };
 #define ASK_NS (2 * IO_NS_PER_S)
 #define GREETING_NS (5 * IO_NS_PER_S)
 #define FILE_NAME "host"
+#define COPY_FILE_NAME "host-copy"
 #define REPLACED_FILE_NAME "replaced-hosts"
 #define STARTS_FILE_NAME "host-starts"
 #define ENDPOINTS_FILE_NAME "endpoints"
 
 /* --- what stands on the drives --- */
 
+/* Without its file a host counts as an outdated copy, so a single drive has it twice (I730). */
+static enum err write_twice(struct io *io, const char *directory, const char *name,
+                            struct slice text)
+{
+    TRY(drive_file_write(io, directory, name, text));
+    enum err err = drive_file_write(io, directory, COPY_FILE_NAME, text);
+    return err == OK ? OK : drive_file_remove(io, directory, COPY_FILE_NAME);
+}
+
 static enum err write_to_drives(struct io *io, const struct node_cluster *cluster, const char *name,
                                 struct slice text, enum host_file_coverage coverage)
 {
     struct host_file file = {.name = name, .content = text, .coverage = coverage};
+    if (cluster->options->directory_count == 1 && strcmp(name, FILE_NAME) == 0)
+        file.write = write_twice;
     return storage_put_host_file(io, cluster->storage, file);
 }
 
@@ -145,11 +157,14 @@ static void find_kept(struct io *io, const struct node_options *options, const c
     uint64_t newest = 0;
     assert(text != NULL); /* its size is reckoned with */
     for (uint32_t i = 0; i < options->directory_count; i++) {
+        const char *directory = options->directories[i];
         size_t bytes = 0;
-        if (drive_file_read(io, options->directories[i], name, text, DRIVE_FILE_BYTES_MAX,
-                            &bytes) != OK)
-            continue;
-        uint64_t starts = cluster_kept_starts(slice_of(text, bytes));
+        enum err err = drive_file_read(io, directory, name, text, DRIVE_FILE_BYTES_MAX, &bytes);
+        uint64_t starts = err == OK ? cluster_kept_starts(slice_of(text, bytes)) : 0;
+        if (starts == 0 && (err == OK || err == ERR_IO) && strcmp(name, FILE_NAME) == 0 &&
+            drive_file_read(io, directory, COPY_FILE_NAME, text, DRIVE_FILE_BYTES_MAX, &bytes) ==
+                OK)
+            starts = cluster_kept_starts(slice_of(text, bytes));
         if (starts <= newest)
             continue;
         newest = starts;

@@ -147,6 +147,15 @@ def test_an_unreadable_sector_in_any_file_costs_nothing(original, new_server, tm
 
 
 @pytest.mark.full
+def test_a_host_with_one_drive_rejoins_with_a_damaged_host_file(new_cluster):
+    host = new_cluster(3, drives=1).start().hosts[2]
+    for _ in range(2):  # the start repairs it
+        host.stop()
+        overwrite(host.directories[0] / "host", 0, bytes)
+        assert request(host.start(), "GET").status == 200
+
+
+@pytest.mark.full
 def test_a_repair_is_reported_and_lasts(original, new_server, tmp_path):
     drive = copy(original, tmp_path / "drive")
     table = max(drive.glob("ranges/**/*.sst"), key=lambda path: path.stat().st_size)

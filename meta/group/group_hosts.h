@@ -63,7 +63,7 @@ void group_hosts_tell(struct meta_group *group);
 struct group_host *group_host_next(const struct meta_group *group, const struct group_host *host);
 /* Over the other hosts, if there are any. */
 #define GROUP_HOST_EACH(name, group)                                                               \
-    for (struct group_host *name = group_host_next(group, NULL); (name) != NULL;                   \
+    for (struct group_host * (name) = group_host_next(group, NULL); (name) != NULL;                \
          (name) = group_host_next(group, name))
 /* NULL: it is not listed. */
 struct group_host *group_host_find(const struct meta_group *group, uint64_t id);

@@ -1,5 +1,5 @@
 foreach(module err mem slice bytes list buf encode hash log_line secret_file size text text_list
-        choice duration)
+        choice duration cache)
     shale_unit_test(${module} USES base Threads::Threads)
 endforeach()
 target_link_options(test_mem PRIVATE LINKER:--wrap=mem_free)

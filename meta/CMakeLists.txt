@@ -7,7 +7,7 @@ shale_headers(meta_headers
             meta/bucket_config.h meta/bucket_create.h meta/secrets.h meta/site_fence.h
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/purge.h meta/query_mode.h
-            meta/range_recovery.h
+            meta/range_recovery.h meta/access_revision.h
             meta/collection.h meta/best_effort_list.h meta/catalog.h meta/replica_holds.h
             meta/lost_found_bucket.h meta/witness.h meta/open_files.h meta/paths.h
             meta/event_streams.h meta/install.h meta/key_copies.h
@@ -45,7 +45,7 @@ shale_library(meta
             client_available.c client_deletion.c client_event_streams.c client_install.c
             client_propose.c catalog_rows.c client_key_copies.c client_key_refresh.c
             client_superseded.c client_site.c client_planned_stops.c
-            client_access_history.c
+            client_access_history.c client_access_revision.c
             client_cuts.c client_points.c client_retained.c client_setting_put.c
             client_prefix_rename.c client_rename.c client_rename_settle.c rename_task.c
             client_prefix_across.c iterators.c client_paths.c

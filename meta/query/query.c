@@ -60,6 +60,7 @@ static const struct query_type *const types[] = {
     [30] = &identity_find_query,
     [31] = &access_find_query,
     [32] = &access_list_query,
+    [39] = &access_revision_query,
 
     [40] = &lease_list_query,
     [41] = &has_jobs_query,

@@ -1,6 +1,8 @@
 /* See query_access.h. */
 #include "query_access.h"
 
+#include "state_access_revision.h"
+
 static enum err identity_find_run(struct lane *lane, struct state *state, void *argument)
 {
     struct identity_find_query *query = argument;
@@ -29,6 +31,26 @@ const struct query_type identity_find_query = {
     .run = identity_find_run,
     .arguments = identity_find_arguments,
     .results = identity_find_results,
+};
+
+static enum err access_revision_run(struct lane *lane, struct state *state, void *argument)
+{
+    (void)lane;
+    struct access_revision_query *query = argument;
+    query->revision = state_access_revision(state);
+    return OK;
+}
+
+static void access_revision_results(struct codec *codec, void *argument)
+{
+    struct access_revision_query *query = argument;
+    CODEC_NUMBER(codec, query->revision, UINT64_MAX);
+}
+
+const struct query_type access_revision_query = {
+    .bytes = sizeof(struct access_revision_query),
+    .run = access_revision_run,
+    .results = access_revision_results,
 };
 
 static enum err access_find_run(struct lane *lane, struct state *state, void *argument)

@@ -12,6 +12,12 @@ struct identity_find_query {
 };
 extern const struct query_type identity_find_query;
 
+/* meta_access_revision */
+struct access_revision_query {
+    uint64_t revision;
+};
+extern const struct query_type access_revision_query;
+
 /* meta_access_find */
 struct access_find_query {
     enum access_kind kind;

@@ -134,6 +134,12 @@ bool change_has_table(const struct change *change, enum row_table table)
     return at < change->count && change->rows[at]->key.data[0] == tag;
 }
 
+bool change_has_row(const struct change *change, const struct row_key *key)
+{
+    uint32_t at = row_lower(change, row_key_slice(key));
+    return at < change->count && slice_equal(change->rows[at]->key, row_key_slice(key));
+}
+
 void change_hash(const struct change *change, struct hasher *hasher)
 {
     for (uint32_t i = 0; i < change->count; i++) {

@@ -149,6 +149,8 @@ enum err change_check(struct change *change, enum err err);
 
 /* True when a row of `table` is written or deleted. */
 bool change_has_table(const struct change *change, enum row_table table);
+/* The same for one row. */
+bool change_has_row(const struct change *change, const struct row_key *key);
 /* All rows, in the order of keys. */
 void change_hash(const struct change *change, struct hasher *hasher);
 void change_write(const struct change *change, struct kv_batch *batch);

@@ -5,6 +5,7 @@
  * An entry reads through all of these, newest first. Only the lane that applies changes the two
  * batches. The sealed one is written by whichever lane comes first, so the other lane only saves
  * time: the order of the writes does not depend on it. */
+#include "state_access_revision.h"
 #include "state_core.h"
 
 #include <assert.h>
@@ -28,6 +29,7 @@ static enum err write_and_publish(struct lane *lane, struct state *state,
     TRY(kv_write(lane, state->kv, state->batch)); /* failed: the cache stays shut */
     state->written = rows->applied;
     size_cache_note_change(&state->sizes, rows);
+    state_access_revision_note(state, rows);
     if (has_buckets)
         bucket_cache_write_end(&state->buckets);
     if (change_has_table(rows, TABLE_BOUNDS))

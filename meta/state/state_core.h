@@ -46,6 +46,7 @@ struct state {
     struct size_cache sizes;
     struct bytes membership;
     _Atomic uint64_t catalog_index;
+    _Atomic uint64_t access_revision;        /* state_access_revision.h */
     _Atomic(struct bounds_version *) bounds; /* NULL: bounds_whole */
     bool has_releases_to_forget;             /* after the last Tick since the state was opened */
     enum err stopped; /* after a trouble of the store: its contents are not known any more */

@@ -478,6 +478,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
                .cors_origins = options->cors_origins,
                .cors_origin_count = options->cors_origin_count},
         .body_budget_bytes = options->resources.body_bytes,
+        .access_cache_bytes = options->resources.access_cache_bytes,
         .connections_max = server->connections_max,
         .peer_buffer_bytes = options->resources.peer_buffer_bytes,
         .log_segment_bytes = options->raft_segment_mib << 20,

@@ -2,9 +2,9 @@
 #include "gateway/gateway.h"
 
 #include "access.h"
+#include "access_cache.h"
 #include "admission.h"
 #include "base/mem.h"
-#include "bucket_lifecycle.h"
 #include "context_events.h"
 #include "cross_origin.h"
 #include "dispatch.h"
@@ -13,6 +13,7 @@
 #include "gateway/login_limiter.h"
 #include "gateway/permissions.h"
 #include "gateway/replication_identity.h"
+#include "gateway/source_counts.h"
 #include "hash_pool.h"
 #include "meta/range_outage.h"
 #include "minio_names.h"
@@ -84,7 +85,7 @@ struct gateway *gateway_new(struct io *io, const struct gateway_options *options
     divide_memory(io, gateway);
     gateway->methods = digest_methods_new();
     gateway->requests = request_metrics_new(options->metrics);
-    gateway->access = access_new(io);
+    gateway->access = access_cache_new(io, gateway->options.access_cache_bytes);
     gateway->logins = login_limiter_new();
     gateway->rates = new_rate_limiter(io, &gateway->options);
     gateway->web_identity = web_identity_new(io, &gateway->options);
@@ -92,14 +93,13 @@ struct gateway *gateway_new(struct io *io, const struct gateway_options *options
     gateway->reactors = mem_alloc_array(gateway->reactor_count, sizeof *gateway->reactors);
     gateway->hash_pools = mem_alloc_array(gateway->reactor_count, sizeof(struct hash_pool *));
     hash_pools_new(io, gateway->hash_pools);
-    gateway->lifecycles = mem_alloc_array(gateway->reactor_count, sizeof(struct lifecycle_cache *));
     gateway->recovery_reads = recovery_reads_new(gateway->reactor_count);
     uint32_t requests_max = gateway->options.requests_max;
     for (unsigned i = 0; i < gateway->reactor_count; i++) {
         semaphore_init(&gateway->reactors[i].slots, requests_max, QUEUE_SHARE * requests_max);
         list_init(&gateway->reactors[i].replica_bodies);
         gateway->reactors[i].coder = frame_coder_new();
-        gateway->lifecycles[i] = lifecycle_cache_new();
+        gateway->reactors[i].forms = source_counts_new();
     }
     return gateway;
 }
@@ -112,17 +112,16 @@ void gateway_free(struct gateway *gateway)
         assert(gateway->reactors[i].active == 0);
         frame_coder_free(gateway->reactors[i].coder);
         hash_pool_unref(gateway->hash_pools[i]);
-        lifecycle_cache_free(gateway->lifecycles[i]);
+        source_counts_free(gateway->reactors[i].forms);
     }
     frame_cache_free(gateway->frame_cache);
     recovery_reads_free(gateway->recovery_reads);
-    mem_free(gateway->lifecycles);
     mem_free(gateway->hash_pools);
     mem_free(gateway->reactors);
     web_identity_free(gateway->web_identity);
     rate_limiter_free(gateway->rates);
     login_limiter_free(gateway->logins);
-    access_free(gateway->access);
+    access_cache_free(gateway->access);
     request_metrics_free(gateway->requests);
     digest_methods_free(gateway->methods);
     memory_queue_free(gateway->transfer_memory);
@@ -291,5 +290,5 @@ struct login_limiter *gateway_login_limiter(const struct gateway *gateway)
 
 void gateway_forget_access(struct gateway *gateway)
 {
-    access_forget(gateway->access);
+    access_cache_forget(gateway->access);
 }

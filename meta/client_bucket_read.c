@@ -81,7 +81,7 @@ static enum err get_epoch(struct io *io, struct meta_client *client, uint64_t *o
     TRY(client->caches->get_epoch(io, client->root, out_epoch));
     struct client_cache *cache = client_cache_of(io, client);
     if (*out_epoch != 0 && cache->buckets == NULL)
-        cache->buckets = leased_buckets_new();
+        cache->buckets = leased_buckets_new(client->caches->bucket_bytes_max);
     return OK;
 }
 

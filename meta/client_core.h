@@ -18,6 +18,7 @@ struct client_caches {
     /* Those of bucket_epoch.h. */
     enum err (*get_epoch)(struct io *io, struct meta_group *root, uint64_t *out_epoch);
     void (*note_demand)(struct io *io, struct meta_group *root);
+    size_t bucket_bytes_max; /* of each reactor */
     unsigned count;
     struct client_cache of[]; /* by reactor */
 };

@@ -1,10 +1,8 @@
 /* The live buckets that one reactor has read under the bucket lease, each with all its
  * configurations. Entries belong to an epoch (bucket_epoch.h), and a later epoch discards them.
- * When the cache is full, the least recently used ones go. No function waits. */
+ * No function waits. */
 #pragma once
 #include "meta/bucket_lookup.h"
-
-enum { LEASED_BUCKETS_BYTES_MAX = 4 << 20 }; /* about 4,000 buckets with short policies */
 
 struct leased_bucket {
     struct bucket bucket;
@@ -12,7 +10,7 @@ struct leased_bucket {
 };
 
 struct leased_buckets;
-struct leased_buckets *leased_buckets_new(void);
+struct leased_buckets *leased_buckets_new(size_t bytes_max);
 /* Accepts NULL. */
 void leased_buckets_free(struct leased_buckets *cache);
 

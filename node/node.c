@@ -428,12 +428,19 @@ static enum err join_as_member(struct io *io, const struct node_options *options
     return gateway_expiry_start(io, &expiry);
 }
 
+enum {
+    ACCESS_CACHE_BYTES_DEFAULT = 16 << 20,
+    STORED_BUCKETS_SHARE = 4, /* the rest is for compiled forms, which are larger */
+};
+
 static enum err services_start(struct io *io, const struct node_options *options, struct node *node)
 {
     struct node_metadata *metadata = &node->metadata;
     node->meta_client = meta_client_new(metadata->group);
     node->health = node_health_new(io, node);
-    meta_client_enable_caches(io, node->meta_client);
+    size_t cache_bytes =
+        options->access_cache_bytes != 0 ? options->access_cache_bytes : ACCESS_CACHE_BYTES_DEFAULT;
+    meta_client_enable_caches(io, node->meta_client, cache_bytes / STORED_BUCKETS_SHARE);
     TRY(node_register_start(io, &node->reg, &node->cluster, node->meta_client, node->readiness));
     if (options->roles == HOST_ROLE_GATEWAY)
         TRY(join_as_gateway(io, options, node));
@@ -454,6 +461,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         .metrics = options->metrics,
         .s3 = options->s3,
         .body_budget_bytes = options->body_budget_bytes,
+        .access_cache_bytes = cache_bytes - cache_bytes / STORED_BUCKETS_SHARE,
         .connections_max = options->connections_max,
         .day_ms = options->day_ms,
         .idle_upload_ms = options->idle_upload_ms,

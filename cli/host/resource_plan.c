@@ -54,6 +54,7 @@ struct resource_plan resource_plan_make(struct host_limits host, struct resource
         .body_bytes =
             setting_or(settings.body_mib * MIB, clamp(bytes / 2 - PROGRAM_BYTES, bytes / 4, bytes)),
         .cache_bytes = setting_or(settings.cache_mib * MIB, (bytes - PROGRAM_BYTES) / 8),
+        .access_cache_bytes = (bytes - PROGRAM_BYTES) / 16,
         .write_buffer_bytes = (bytes - PROGRAM_BYTES) / 16,
         .peer_buffer_bytes = clamp(bytes / 32, PEER_BUFFER_BYTES_MIN, UINT64_MAX),
         .socket_queue_bytes = bytes / 64,

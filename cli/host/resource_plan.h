@@ -15,6 +15,7 @@ struct resource_plan {
     struct host_limits host;
     uint64_t memory_bytes; /* the budget of the process */
     uint64_t body_bytes, cache_bytes;
+    uint64_t access_cache_bytes; /* keys, policies and bucket settings */
     uint64_t write_buffer_bytes; /* of all stores; up to three times as much while they flush */
     uint64_t peer_buffer_bytes;  /* for each direction */
     uint64_t socket_queue_bytes; /* for long responses, in the kernel */

@@ -5,14 +5,6 @@
 #include "s3/session.h"
 #include "s3/sigv4.h"
 
-/* Access keys looked up and signing keys derived, kept for seconds; forms under way. */
-struct access;
-struct access *access_new(struct io *io);
-void access_free(struct access *access);
-
-/* Users, keys or policies changed: what is known of them is looked up anew. Any thread. */
-void access_forget(struct access *access);
-
 /* Verify the request's signature and fill in who signed, and what that user may; without one
  * nobody in particular asks. Operations but PostObject, whose form holds it, and token requests,
  * whose body it covers, find it done. S3_SIGNATURE_DOES_NOT_MATCH and the other refusals of
@@ -38,6 +30,8 @@ enum s3_error access_check_proof(struct io *io, struct context *context, struct 
 /* The context has the names, ids and session of a caller that has proven them. Check that its key
  * and user are still in force and its session is not revoked, and load its rights. */
 enum s3_error access_resume(struct io *io, struct context *context);
+/* Give the context, which has none yet, the session policy `text`, which was checked before. */
+enum s3_error access_limit_session(struct io *io, struct context *context, struct slice text);
 /* The key that seals sessions; the caller erases it. */
 enum s3_error access_find_seal_key(struct io *io, struct context *context,
                                    uint8_t out_key[SESSION_SEAL_BYTES]);

@@ -1,7 +1,7 @@
 /* The editor, policies and removals; see gateway/access_edit.h. */
 #include "access_edit_private.h"
 
-#include "access.h"
+#include "access_cache.h"
 #include "base/mem.h"
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
@@ -74,7 +74,8 @@ uint64_t editor_new_id(struct access_editor *editor)
 enum err editor_wrote(struct access_editor *editor, enum err err)
 {
     editor->write_count++;
-    access_forget(editor->gateway->access); /* also after an error, whose outcome can be unknown */
+    access_cache_forget(
+        editor->gateway->access); /* also after an error, whose outcome can be unknown */
     return err;
 }
 

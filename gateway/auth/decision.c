@@ -2,6 +2,7 @@
 #include "decision.h"
 
 #include "access.h"
+#include "access_cache.h"
 #include "caller.h"
 #include "gateway/forwarded.h"
 #include "gateway/permissions.h"
@@ -107,7 +108,8 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     if (former == NULL && values->bucket->has_policy)
         TRY(access_bucket_policy(values->io, context, values->bucket, &policy));
     else if (former != NULL && former->bytes > 0 &&
-             s3_policy_new(*former, slice_of_text(values->bucket->name), NULL, &policy) != S3_OK)
+             access_cache_policy(access_cache_entries(values->io, context), *former,
+                                 slice_of_text(values->bucket->name), &policy) != S3_OK)
         return S3_FAIL(S3_INTERNAL_ERROR, "cannot parse a former policy bucket=%s",
                        values->bucket->name);
     if (policy == NULL)

@@ -1,7 +1,7 @@
 /* See gateway/directory_keys.h. */
 #include "gateway/directory_keys.h"
 
-#include "access.h"
+#include "access_cache.h"
 #include "base/log.h"
 #include "external_user.h"
 #include "identity_mapping.h"
@@ -140,7 +140,7 @@ static enum err refresh_user(struct io *io, struct gateway *gateway, struct slic
         return OK;
     AUTO_STRING name = slice_to_text(user_name);
     TRY(external_user_replace(io, gateway->options.meta, name, stored, user));
-    access_forget(gateway->access);
+    access_cache_forget(gateway->access);
     if (found == ERR_NOT_FOUND)
         log_info("gateway: ended the keys of an account that has left the directory user=%s", name);
     return OK;

@@ -1,8 +1,15 @@
 /* See former_access.h. */
 #include "former_access.h"
 
+#include "access_cache.h"
 #include "key_lineage.h"
 #include "s3/json_fields.h"
+
+struct access_view access_view_since(struct io *io, const struct context *context, uint64_t horizon)
+{
+    return (struct access_view){io, context->gateway->options.meta, horizon,
+                                .policies = access_cache_entries(io, context)};
+}
 
 static bool has_next(const struct access_view *view)
 {
@@ -33,7 +40,8 @@ bool access_view_advance(struct access_view *view)
 {
     if (!has_next(view))
         return false;
-    *view = (struct access_view){view->io, view->meta, view->horizon, .at = view->next};
+    *view =
+        (struct access_view){view->io, view->meta, view->horizon, view->policies, .at = view->next};
     return true;
 }
 

@@ -15,12 +15,17 @@
 struct access_view {
     struct io *io;
     struct meta_client *meta;
-    uint64_t horizon; /* HORIZON_NONE: the present */
+    uint64_t horizon;       /* HORIZON_NONE: the present */
+    struct cache *policies; /* where equal policies are shared (access_cache.h); may be NULL */
     struct access_moment at;
     struct access_moment next; /* the first later change of a record that was read, or zeros */
     bool is_unknown;           /* one of them is, and has counted as absent */
 };
 #define ACCESS_NOW(io, meta) ((struct access_view){io, meta, .horizon = HORIZON_NONE})
+struct context;
+/* From `horizon` on, with the policies that this reactor has compiled. */
+struct access_view access_view_since(struct io *io, const struct context *context,
+                                     uint64_t horizon);
 /* Like meta_access_find. */
 enum err access_view_find(struct access_view *view, enum access_kind kind, struct slice name,
                           struct bytes *out_value);
@@ -29,6 +34,13 @@ enum err access_view_dialect(struct access_view *view, enum cluster_dialect *out
 /* Move on to `next`. False: there is none, so the view has shown the present. */
 bool access_view_advance(struct access_view *view);
 
+/* What `user` may do, limited to what each state since the view's horizon has allowed. A name that
+ * no record has counts as no policy. `user_id` selects among the grants of an external user; any
+ * other, such as 0, selects the latest.
+ * ERR_NOT_FOUND: no such user, or one that is disabled or, in MinIO's dialect, in a disabled group.
+ * ERR_LOCKED: in a former state the user could do nothing, or they are unknown or too many. */
+enum err permissions_load(struct access_view view, struct slice user, uint64_t user_id,
+                          struct permissions **out_permissions);
 /* Like permissions_judge, without the former states. */
 enum s3_verdict permissions_judge_state(const struct permissions *permissions,
                                         const struct s3_policy_question *question);

@@ -1,7 +1,7 @@
 /* See identity_mapping.h. */
 #include "identity_mapping.h"
 
-#include "access.h"
+#include "access_cache.h"
 #include "base/mem.h"
 #include "external_user.h"
 #include "gateway/delegation.h"
@@ -170,7 +170,7 @@ static enum err add_own_user(struct io *io, struct mapping *mapping)
         (void)json_object_set(mapping->grant, "claims", mapping->identity->claims);
     TRY(external_user_store(io, mapping->meta, mapping->identity, mapping->grant, &stored));
     if (stored.revokes)
-        access_forget(mapping->context->gateway->access);
+        access_cache_forget(mapping->context->gateway->access);
     AUTO_STRING name = external_user_name(mapping->identity);
     if (!is_empty)
         add_user(mapping->users, slice_of_text(name), stored.user_id);

@@ -138,24 +138,28 @@ enum err key_lineage_load(struct io *io, struct meta_client *meta, const struct 
     return OK;
 }
 
-enum err key_lineage_limits(const json_t *lineage, struct key_limits *out_limits)
+enum err key_lineage_limits(const json_t *lineage, struct key_limits *limits)
 {
-    AUTO_VALUE(key_limits) limits = {.has_ended = key_lineage_has_ended(lineage)};
-    for (size_t i = 0; i < json_array_size(lineage); i++)
-        TRY(key_limits_narrow(&limits, json_array_get(lineage, i)));
-    *out_limits = limits;
-    limits.policy = NULL;
+    limits->has_ended = key_lineage_has_ended(lineage);
+    for (size_t i = 0; i < json_array_size(lineage); i++) {
+        const json_t *link = json_array_get(lineage, i);
+        TRY(key_limits_narrow(limits, link));
+        /* Sessions expire, and so does the confirmation of an LDAP account. */
+        limits->depends_on_clock |=
+            i > 0 && (flag_of(link, "temporary") || flag_of(link, "ended") ||
+                      is_external_user_name(text_slice_of(link, "user")));
+    }
     return OK;
 }
 
 /* --- see gateway/key_options.h --- */
 
 enum err key_limits_load(struct io *io, struct meta_client *meta, const struct identity *key,
-                         struct key_limits *out_limits)
+                         struct key_limits *limits)
 {
     json_auto_t *lineage = NULL;
     TRY(key_lineage_load(io, meta, key, &lineage));
-    return key_lineage_limits(lineage, out_limits);
+    return key_lineage_limits(lineage, limits);
 }
 
 enum err key_describe(struct io *io, struct meta_client *meta, const struct identity *key,

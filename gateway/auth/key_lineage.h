@@ -24,8 +24,8 @@ enum err key_lineage_extend(struct io *io, struct meta_client *meta, const json_
 /* The first link whose `field` is the text `value`, or NULL. */
 json_t *key_lineage_find(const json_t *lineage, const char *field, const char *value);
 bool key_lineage_has_ended(const json_t *lineage);
-/* The limits of all links together. */
-enum err key_lineage_limits(const json_t *lineage, struct key_limits *out_limits);
+/* Add the limits of all links. */
+enum err key_lineage_limits(const json_t *lineage, struct key_limits *limits);
 
 /* A number that changes with the root credentials, which ends all sessions. */
 enum err key_lineage_roots(struct io *io, struct meta_client *meta, json_int_t *out_roots);

@@ -1,6 +1,7 @@
 /* See gateway/key_options.h. */
 #include "gateway/key_options.h"
 
+#include "access_cache.h"
 #include "base/mem.h"
 #include "meta/key_options.h"
 #include "public_key.h"
@@ -13,10 +14,11 @@ void key_limits_deinit(struct key_limits *limits)
     s3_policy_unref(TAKE(limits->policy));
 }
 
-static enum s3_error parse_policy(const json_t *document, struct s3_policy **out_policy)
+static enum s3_error parse_policy(struct cache *policies, const json_t *document,
+                                  struct s3_policy **out_policy)
 {
     AUTO_STRING text = json_dumps(document, JSON_COMPACT | JSON_ENCODE_ANY);
-    return s3_policy_new(slice_of_text(text), slice_of(NULL, 0), NULL, out_policy);
+    return access_cache_policy(policies, slice_of_text(text), slice_of(NULL, 0), out_policy);
 }
 
 static bool parse_expiry(const json_t *time, uint64_t *out_ms)
@@ -45,17 +47,15 @@ enum err key_limits_narrow(struct key_limits *limits, const json_t *options)
     const json_t *expires = json_object_get(options, "expires");
     const json_t *document = json_object_get(options, "policy");
     uint64_t expires_ms = 0;
-    struct s3_policy *policy = NULL;
+    AUTO(s3_policy) policy = NULL;
     if ((expires != NULL && !parse_expiry(expires, &expires_ms)) ||
-        (document != NULL && parse_policy(document, &policy) != S3_OK))
+        (document != NULL && parse_policy(limits->policies, document, &policy) != S3_OK))
         return FAIL(ERR_CORRUPT, "cannot parse the expiry or the policy of a key");
     limits->disabled = limits->disabled || json_is_true(json_object_get(options, "disabled"));
     if (expires_ms != 0 && (limits->expires_ms == 0 || expires_ms < limits->expires_ms))
         limits->expires_ms = expires_ms;
-    if (policy != NULL) {
-        s3_policy_set_boundary(policy, limits->policy);
-        limits->policy = policy;
-    }
+    if (policy != NULL)
+        limits->policy = s3_policy_bounded(policy, limits->policy);
     return OK;
 }
 

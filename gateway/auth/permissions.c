@@ -1,7 +1,8 @@
 /* See gateway/permissions.h. */
 #include "gateway/permissions.h"
 
-#include "base/mem.h"
+#include "access_cache.h"
+#include "base/array.h"
 #include "external_user.h"
 #include "former_access.h"
 #include "gateway/cluster_dialect.h"
@@ -9,6 +10,7 @@
 #include "meta/features.h"
 #include "meta/site_fence.h"
 #include "s3/json_fields.h"
+#include "s3/json_footprint.h"
 #include "s3/minio_policy.h"
 #include "s3/policy_dialect.h"
 #include "s3/uri.h"
@@ -19,6 +21,12 @@
 
 enum { FORMER_STATES_MAX = 64 };
 
+struct own_policy {
+    struct s3_policy *policy;
+    char *name;
+    char *group; /* NULL: the policy is attached to the user */
+};
+
 struct permissions {
     uint32_t reference_count;
     struct permissions *former; /* the state before, which has to agree; or NULL */
@@ -28,10 +36,9 @@ struct permissions {
     json_t *claims, *subjects;
     char account[sizeof(((struct identity *)NULL)->access_key)];
     enum cluster_dialect dialect;
+    bool is_of_directory_key; /* so it ends unless the directory confirms the account in time */
     uint32_t policy_count;
-    struct s3_policy *policies[PERMISSIONS_POLICIES_MAX];
-    char *names[PERMISSIONS_POLICIES_MAX];
-    char *groups[PERMISSIONS_POLICIES_MAX]; /* NULL: the policy is attached to the user */
+    struct own_policy *policies;
 };
 
 #define BUILT_IN(actions)                                                                          \
@@ -78,14 +85,35 @@ void permissions_unref(struct permissions *permissions)
     if (permissions == NULL || --permissions->reference_count > 0)
         return;
     for (uint32_t i = 0; i < permissions->policy_count; i++) {
-        s3_policy_unref(permissions->policies[i]);
-        mem_free(permissions->names[i]);
-        mem_free(permissions->groups[i]);
+        s3_policy_unref(permissions->policies[i].policy);
+        mem_free(permissions->policies[i].name);
+        mem_free(permissions->policies[i].group);
     }
+    mem_free(permissions->policies);
     json_decref(permissions->claims);
     json_decref(permissions->subjects);
     permissions_unref(permissions->former);
     mem_free(permissions);
+}
+
+size_t permissions_bytes(const struct permissions *permissions)
+{
+    enum { POLICY_OVERHEAD_BYTES = sizeof(struct own_policy) + 64 }; /* two allocations */
+    size_t bytes = 0;
+    for (const struct permissions *one = permissions; one != NULL; one = one->former) {
+        bytes += sizeof *one + json_footprint(one->claims) + json_footprint(one->subjects);
+        for (uint32_t i = 0; i < one->policy_count; i++) {
+            const struct own_policy *own = &one->policies[i];
+            bytes += POLICY_OVERHEAD_BYTES + strlen(own->name) + slice_of_text(own->group).bytes;
+        }
+    }
+    return bytes;
+}
+
+bool permissions_depend_on_clock(const struct permissions *permissions)
+{
+    return permissions != NULL &&
+           (permissions->is_of_directory_key || permissions_depend_on_clock(permissions->former));
 }
 
 const char *permissions_account(const struct permissions *permissions)
@@ -135,9 +163,9 @@ bool permissions_policy_at(const struct permissions *permissions, uint32_t index
     if (index >= permissions->policy_count)
         return false;
     *out_attached = (struct attached_policy){
-        .policy = permissions->policies[index],
-        .name = permissions->names[index],
-        .group = permissions->groups[index],
+        .policy = permissions->policies[index].policy,
+        .name = permissions->policies[index].name,
+        .group = permissions->policies[index].group,
     };
     return true;
 }
@@ -217,15 +245,17 @@ static enum err add_policy(struct access_view *view, struct slice name, const ch
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     AUTO(s3_policy) boundary = NULL;
-    struct s3_policy **slot = &permissions->policies[permissions->policy_count];
-    if ((is_bounded &&
-         s3_policy_new(permissions_built_in(name), slice_of(NULL, 0), NULL, &boundary) != S3_OK) ||
-        s3_policy_new(bytes_slice(&value), slice_of(NULL, 0), NULL, slot) != S3_OK)
+    AUTO(s3_policy) policy = NULL;
+    struct slice no_bucket = slice_of(NULL, 0), limit = permissions_built_in(name);
+    if ((is_bounded && access_cache_policy(view->policies, limit, no_bucket, &boundary) != S3_OK) ||
+        access_cache_policy(view->policies, bytes_slice(&value), no_bucket, &policy) != S3_OK)
         return FAIL(ERR_CORRUPT, "cannot parse the stored policy name=%.*s", SLICE_PRINT(name));
-    s3_policy_set_boundary(*slot, TAKE(boundary));
-    permissions->names[permissions->policy_count] = slice_to_text(name);
-    permissions->groups[permissions->policy_count] = group != NULL ? mem_format("%s", group) : NULL;
-    permissions->policy_count++;
+    ARRAY_RESIZE(permissions->policies, permissions->policy_count + 1);
+    permissions->policies[permissions->policy_count++] = (struct own_policy){
+        .policy = is_bounded ? s3_policy_bounded(policy, TAKE(boundary)) : TAKE(policy),
+        .name = slice_to_text(name),
+        .group = group != NULL ? mem_format("%s", group) : NULL,
+    };
     return OK;
 }
 
@@ -317,7 +347,8 @@ static enum err load_state(struct access_view *view, struct slice user, uint64_t
     *permissions = (struct permissions){.reference_count = 1,
                                         .user_id = id_of(grant),
                                         .incarnation = number_of(record, "incarnation"),
-                                        .limits = permissions_limits_in(record)};
+                                        .limits = permissions_limits_in(record),
+                                        .is_of_directory_key = lasting != NULL};
     permissions->claims =
         is_external_user_name(user) ? json_incref(json_object_get(grant, "claims")) : json_object();
     permissions->subjects = json_incref(json_object_get(record, "subjects"));
@@ -326,17 +357,9 @@ static enum err load_state(struct access_view *view, struct slice user, uint64_t
     return OK;
 }
 
-enum err permissions_load(struct io *io, struct meta_client *meta, struct slice user,
-                          uint64_t user_id, struct permissions **out_permissions)
+enum err permissions_load(struct access_view view, struct slice user, uint64_t user_id,
+                          struct permissions **out_permissions)
 {
-    return load_state(&ACCESS_NOW(io, meta), user, user_id, out_permissions);
-}
-
-enum err permissions_load_since(struct io *io, struct meta_client *meta, uint64_t horizon,
-                                struct slice user, uint64_t user_id,
-                                struct permissions **out_permissions)
-{
-    struct access_view view = {io, meta, .horizon = horizon};
     AUTO(permissions) former = NULL;
     for (unsigned count = 0; count <= FORMER_STATES_MAX; count++) {
         AUTO(permissions) state = NULL;
@@ -395,7 +418,7 @@ enum s3_verdict permissions_judge_state(const struct permissions *permissions,
 {
     enum s3_verdict verdict = S3_VERDICT_NONE;
     for (uint32_t i = 0; i < permissions->policy_count && verdict != S3_VERDICT_DENY; i++) {
-        enum s3_verdict one = s3_policy_judge(permissions->policies[i], question);
+        enum s3_verdict one = s3_policy_judge(permissions->policies[i].policy, question);
         if (one != S3_VERDICT_NONE)
             verdict = one;
     }
@@ -452,8 +475,8 @@ bool permissions_deny_web_identity(const struct permissions *permissions, uint64
     struct s3_policy_question question = {
         .action = "sts:AssumeRoleWithWebIdentity", .value = duration_value, .context = text};
     for (uint32_t i = 0; i < permissions->policy_count; i++)
-        if (s3_policy_is_of_minio(s3_policy_text(permissions->policies[i])) &&
-            s3_policy_judge(permissions->policies[i], &question) == S3_VERDICT_DENY)
+        if (s3_policy_is_of_minio(s3_policy_text(permissions->policies[i].policy)) &&
+            s3_policy_judge(permissions->policies[i].policy, &question) == S3_VERDICT_DENY)
             return true;
     return false;
 }

@@ -3,6 +3,7 @@
 
 #include "access.h"
 #include "base/mem.h"
+#include "former_access.h"
 #include "gateway/permissions.h"
 #include "meta/access_history.h"
 #include "s3/admin_request.h"
@@ -152,10 +153,12 @@ static enum s3_error become_user(struct io *io, struct principal *principal, str
     struct access_horizon since;
     enum err err = meta_horizon_find(io, meta, &since);
     if (err == OK)
-        err = permissions_load_since(io, meta, since.generation, user, 0, &context->permissions);
+        err = permissions_load(access_view_since(io, context, since.generation), user, 0,
+                               &context->permissions);
     principal->is_waiting = err == ERR_LOCKED;
     if (principal->is_waiting)
-        err = permissions_load(io, meta, user, 0, &context->permissions);
+        err = permissions_load(access_view_since(io, context, HORIZON_NONE), user, 0,
+                               &context->permissions);
     if (err == ERR_NOT_FOUND)
         return S3_FAIL(S3_ACCESS_DENIED, "user does not exist or is disabled");
     TRY(s3_error_from(err, "permissions"));

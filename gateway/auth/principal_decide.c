@@ -91,6 +91,7 @@ static struct access_decision explain(const struct context *context,
         if (attached.policy == trace->policy) {
             result.policy_name = attached.name;
             result.group = attached.group;
+            break; /* equal policies are one, and the first has decided */
         }
     }
     return result;

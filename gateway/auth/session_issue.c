@@ -2,6 +2,7 @@
 #include "session_issue.h"
 
 #include "access.h"
+#include "former_access.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/permissions.h"
 #include "gateway/random_word.h"
@@ -23,7 +24,8 @@ static enum s3_error check_web_identity(struct io *io, struct context *context,
     TRY(s3_error_from(cluster_dialect_find(io, meta, &dialect), "policy dialect"));
     if (dialect == DIALECT_UNSET)
         return S3_OK;
-    enum err err = permissions_load(io, meta, session->user, session->user_id, &permissions);
+    enum err err = permissions_load(access_view_since(io, context, HORIZON_NONE), session->user,
+                                    session->user_id, &permissions);
     if (err == ERR_NOT_FOUND)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "The user or one of its groups is disabled.");

@@ -120,7 +120,7 @@ static enum s3_error become_caller(struct io *io, struct context *context,
     context->session = issuer->session;
     context->proof = (struct context_proof){.auth_type = AUTH_TYPE_QUERY};
     if (policy.bytes > 0)
-        TRY(s3_policy_new(policy, slice_of(NULL, 0), NULL, &context->session_policy));
+        TRY(access_limit_session(io, context, policy));
     return access_resume(io, context);
 }
 

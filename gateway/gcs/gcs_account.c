@@ -163,6 +163,6 @@ enum s3_error gcs_account_check_bearer(struct io *io, struct context *context, s
     if (token.scope.bytes > 0 && !gcs_policy_of_scope(token.scope, &policy))
         return REFUSE(&context->failure, "The scope of the token does not include storage.");
     if (policy.bytes > 0) /* authentication adds the policy of the key to it */
-        TRY(s3_policy_new(policy, slice_of(NULL, 0), NULL, &context->session_policy));
+        TRY(access_limit_session(io, context, policy));
     return check_token(io, context, &token);
 }

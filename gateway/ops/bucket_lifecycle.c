@@ -1,7 +1,7 @@
 /* See bucket_lifecycle.h; PutBucketLifecycleConfiguration and its kin. */
 #include "bucket_lifecycle.h"
 
-#include "base/mem.h"
+#include "access_cache.h"
 #include "bucket_config.h"
 #include "bucket_request.h"
 #include "meta/class_names.h"
@@ -10,32 +10,18 @@
 #include "s3/uri.h"
 #include "text_body.h"
 
-enum { CACHE_SLOTS = 64 };
 #define MINIMUM_HEADER "x-amz-transition-default-minimum-object-size"
 
-/* Rules of buckets, parsed, with the text that they are made of. */
-struct lifecycle_cache {
-    struct {
-        struct bytes text;
-        struct lifecycle *rules; /* NULL: empty */
-    } slots[CACHE_SLOTS];
-};
-
-struct lifecycle_cache *lifecycle_cache_new(void)
+static void release_rules(void *rules)
 {
-    return mem_new(struct lifecycle_cache);
+    lifecycle_free(rules);
 }
 
-void lifecycle_cache_free(struct lifecycle_cache *cache)
-{
-    for (unsigned i = 0; cache != NULL && i < CACHE_SLOTS; i++) {
-        bytes_deinit(&cache->slots[i].text);
-        lifecycle_free(cache->slots[i].rules);
-    }
-    mem_free(cache);
-}
+/* By their stored text. */
+static const struct cache_kind RULES = {.release = release_rules};
 
-/* The bucket's rules as they are now, good until the next wait; NULL: none that can be read. */
+/* The bucket's rules as they are now, good until the next wait or use of the cache. NULL: none that
+ * can be read. */
 static const struct lifecycle *find_rules(struct io *io, struct context *context)
 {
     AUTO_VALUE(bytes) text = {.max = META_BUCKET_CONFIG_BYTES_MAX};
@@ -44,19 +30,13 @@ static const struct lifecycle *find_rules(struct io *io, struct context *context
         meta_bucket_config_find(io, context->gateway->options.meta, bucket_id,
                                 BUCKET_CONFIG_LIFECYCLE, &text) != OK)
         return NULL;
-    struct lifecycle_cache *cache = context->gateway->lifecycles[io_reactor_index(io)];
-    unsigned at = bucket_id % CACHE_SLOTS;
-    if (cache->slots[at].rules != NULL &&
-        slice_equal(bytes_slice(&cache->slots[at].text), bytes_slice(&text)))
-        return cache->slots[at].rules;
-    lifecycle_free(cache->slots[at].rules);
-    bytes_deinit(&cache->slots[at].text);
-    cache->slots[at].rules = NULL;
-    if (lifecycle_load(bytes_slice(&text), &cache->slots[at].rules) != S3_OK)
-        return NULL;
-    cache->slots[at].text = text;
-    text = (struct bytes){0};
-    return cache->slots[at].rules;
+    struct cache *cache = access_cache_entries(io, context);
+    struct lifecycle *rules = cache_find(cache, &RULES, bytes_slice(&text));
+    if (rules != NULL || lifecycle_load(bytes_slice(&text), &rules) != S3_OK)
+        return rules;
+    cache_put(cache, &RULES, bytes_slice(&text), rules,
+              sizeof *rules + rules->rule_count * sizeof *rules->rules + rules->texts.capacity);
+    return rules;
 }
 
 void lifecycle_header(struct io *io, struct context *context, const struct lifecycle_object *object)

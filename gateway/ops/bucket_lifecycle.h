@@ -3,11 +3,6 @@
 #include "context.h"
 #include "s3/lifecycle.h"
 
-/* Parsed rules, of one reactor. */
-struct lifecycle_cache;
-struct lifecycle_cache *lifecycle_cache_new(void);
-void lifecycle_cache_free(struct lifecycle_cache *cache);
-
 /* x-amz-expiration: when it ends, and by which rule; nothing for a bucket without rules. A failure
  * is none of the request's. */
 void lifecycle_header(struct io *io, struct context *context,

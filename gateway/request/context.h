@@ -19,11 +19,10 @@
 #include "s3/session.h"
 #include "s3/xml.h"
 
-struct access;
+struct access_cache;
 struct class_names;
 struct frame_cache;
 struct frame_coder;
-struct lifecycle_cache;
 struct hash_pool;
 struct permissions;
 struct rate_limiter;
@@ -31,6 +30,7 @@ struct rate_usage;
 struct recovery_reads;
 struct request_metrics;
 struct s3_policy;
+struct source_counts;
 struct web_identity;
 
 /* What only one reactor changes; others read it for metrics. */
@@ -39,7 +39,8 @@ struct gateway_reactor {
     struct semaphore slots;
     struct list replica_bodies; /* replica_body.h */
     struct failure_log failures;
-    struct frame_coder *coder; /* storaged/frames.h */
+    struct frame_coder *coder;   /* storaged/frames.h */
+    struct source_counts *forms; /* whose fields still come; see access_enter_form */
 };
 
 /* A CREATE of WebHDFS that the metadata does not show yet (webhdfs_open_file.c). */
@@ -56,12 +57,11 @@ struct gateway {
     struct digest_methods *methods;
     struct frame_cache *frame_cache;
     struct request_metrics *requests;
-    struct access *access;
+    struct access_cache *access;
     struct login_limiter *logins;
     struct rate_limiter *rates;
     struct web_identity *web_identity; /* or NULL */
-    struct hash_pool **hash_pools;     /* one for each reactor, as the next two */
-    struct lifecycle_cache **lifecycles;
+    struct hash_pool **hash_pools;     /* one for each reactor, as the next */
     struct gateway_reactor *reactors;
     struct recovery_reads *recovery_reads; /* gateway/replication_identity.h */
     unsigned reactor_count;

@@ -1,6 +1,7 @@
 /* See s3/policy.h. Evaluation of a document that policy_parse.c has validated. */
 #include "base/mem.h"
 #include "policy_private.h"
+#include "s3/json_footprint.h"
 
 struct s3_policy *s3_policy_ref(struct s3_policy *policy)
 {
@@ -12,39 +13,44 @@ void s3_policy_unref(struct s3_policy *policy)
 {
     while (policy != NULL && --policy->reference_count == 0) {
         struct s3_policy *boundary = policy->boundary;
-        json_decref(policy->document);
-        json_decref(policy->translation);
-        mem_free(policy->statements);
-        mem_free(policy->ineffective);
+        if (policy->source != NULL) {
+            s3_policy_unref(policy->source);
+        } else {
+            json_decref(policy->document);
+            json_decref(policy->translation);
+            mem_free(policy->statements);
+            mem_free(policy->ineffective);
+        }
         mem_free(policy);
         policy = boundary;
     }
 }
 
-struct s3_policy *s3_policy_copy(const struct s3_policy *policy)
+bool s3_policy_is_shared(const struct s3_policy *policy)
 {
-    assert(policy->statement_count > 0);
-    struct s3_policy *copy = mem_copy(policy, sizeof *policy + policy->text.bytes);
-    *copy = (struct s3_policy){
-        .reference_count = 1,
-        .document = json_incref(policy->document),
-        .translation = json_incref(policy->translation),
-        .of_bucket = policy->of_bucket,
-        .has_variables = policy->has_variables,
-        .predates_claims = policy->predates_claims,
-        .statement_count = policy->statement_count,
-        .statements =
-            mem_copy(policy->statements, policy->statement_count * sizeof *policy->statements),
-        .text = slice_of(copy + 1, policy->text.bytes),
-    };
-    return copy;
+    return policy->reference_count > 1;
 }
 
-void s3_policy_set_boundary(struct s3_policy *policy, struct s3_policy *boundary)
+size_t s3_policy_bytes(const struct s3_policy *policy)
 {
-    assert(policy->reference_count == 1);
-    assert(policy->boundary == NULL);
-    policy->boundary = boundary;
+    size_t bytes = 0;
+    for (; policy != NULL; policy = policy->boundary) {
+        bytes += sizeof *policy;
+        if (policy->source == NULL)
+            bytes += policy->text.bytes + policy->statement_count * sizeof *policy->statements +
+                     json_footprint(policy->document) + json_footprint(policy->translation);
+    }
+    return bytes;
+}
+
+struct s3_policy *s3_policy_bounded(struct s3_policy *policy, struct s3_policy *boundary)
+{
+    struct s3_policy *bounded = mem_new(struct s3_policy);
+    *bounded = *policy;
+    bounded->reference_count = 1;
+    bounded->source = s3_policy_ref(policy->source != NULL ? policy->source : policy);
+    bounded->boundary = boundary;
+    return bounded;
 }
 
 struct slice s3_policy_text(const struct s3_policy *policy)

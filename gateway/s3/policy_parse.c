@@ -135,7 +135,7 @@ static enum s3_error check_actions(struct policy_parser *parser,
         struct slice action = json_text_string(policy_list_at(statement->actions, i));
         bool has_prefix = slice_starts_with(action, SLICE_LITERAL("s3:"));
         /* A translation has long lists of actions, which it has checked itself. */
-        if (has_prefix && parser->policy->translation != NULL) {
+        if (has_prefix && (parser->is_stored || parser->policy->translation != NULL)) {
             kinds = (struct action_kinds){true, !statement->not_actions};
             continue;
         }
@@ -160,7 +160,8 @@ static enum s3_error check_action_scopes(struct policy_parser *parser,
                                          const struct policy_statement *statement,
                                          unsigned resource_scope)
 {
-    if (parser->bucket.data == NULL || statement->not_actions || statement->not_resources)
+    if (parser->is_stored || parser->bucket.data == NULL || statement->not_actions ||
+        statement->not_resources)
         return S3_OK;
     for (size_t i = 0; i < policy_list_count(statement->actions); i++) {
         struct slice action = json_text_string(policy_list_at(statement->actions, i));
@@ -376,20 +377,31 @@ enum s3_error policy_read_json(struct slice *given, struct s3_failure *failure, 
     return parse_json(text, failure, out_json); /* from the first line, for positions */
 }
 
+static enum s3_error parse(struct policy_parser *parser, struct slice text,
+                           struct s3_policy **out_policy)
+{
+    json_t *document = NULL;
+    TRY(policy_read_json(&text, parser->failure, &document));
+    AUTO(s3_policy) policy = mem_alloc(sizeof *policy + text.bytes);
+    *policy = (struct s3_policy){
+        .reference_count = 1, .document = document, .of_bucket = parser->bucket.data != NULL};
+    memcpy(policy + 1, text.data, text.bytes);
+    policy->text = slice_of(policy + 1, text.bytes);
+    parser->policy = policy;
+    TRY(read_in_dialect(parser));
+    *out_policy = TAKE(policy);
+    return S3_OK;
+}
+
 enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_failure *failure,
                             struct s3_policy **out_policy)
 {
-    json_t *document = NULL;
-    TRY(policy_read_json(&text, failure, &document));
-    AUTO(s3_policy) policy = mem_alloc(sizeof *policy + text.bytes);
-    *policy = (struct s3_policy){
-        .reference_count = 1, .document = document, .of_bucket = bucket.data != NULL};
-    memcpy(policy + 1, text.data, text.bytes);
-    policy->text = slice_of(policy + 1, text.bytes);
-    struct policy_parser parser = {.policy = policy, .bucket = bucket, .failure = failure};
-    TRY(read_in_dialect(&parser));
-    *out_policy = TAKE(policy);
-    return S3_OK;
+    return parse(&(struct policy_parser){.bucket = bucket, .failure = failure}, text, out_policy);
+}
+
+enum s3_error s3_policy_load(struct slice text, struct slice bucket, struct s3_policy **out_policy)
+{
+    return parse(&(struct policy_parser){.bucket = bucket, .is_stored = true}, text, out_policy);
 }
 
 enum s3_error s3_policy_check_storable(const struct s3_policy *policy, struct s3_failure *failure)

@@ -25,6 +25,7 @@ struct s3_policy {
     bool needs_claims;
     bool predates_claims;       /* it names one, and was stored when they had no values */
     struct s3_policy *boundary; /* or NULL */
+    struct s3_policy *source;   /* owns what the other members point to; NULL: this one does */
     struct slice text;          /* behind the struct */
 };
 
@@ -34,6 +35,7 @@ struct policy_parser {
     struct s3_policy *policy;
     struct slice bucket; /* data NULL: an identity-based or session policy */
     struct s3_failure *failure;
+    bool is_stored;            /* so it was valid when it was submitted */
     uint32_t statement_number; /* from 1; 0: outside the statements */
     struct slice sid;
 };

@@ -1,6 +1,5 @@
 /* Verification: time, coverage, signature, in this order; and the cache of keys. */
 #include "s3/sigv4.h"
-#include "base/hash.h"
 #include "base/hmac.h"
 #include "base/text.h"
 #include "canonical.h"
@@ -14,47 +13,23 @@
 /* Stands in for the secret of an unknown key, so that it costs what a known one costs. */
 static const char dummy_secret[] = "no such access key: these bytes sign nothing";
 
-void s3_signing_cache_deinit(struct s3_signing_cache *cache)
-{
-    explicit_bzero(cache, sizeof *cache);
-}
-
-static struct s3_signing_slot *cache_slot(struct s3_signing_cache *cache,
-                                          const struct s3_credential *credential)
-{
-    uint64_t hash = hash64_of(credential->access_key) * 31 + hash64_of(credential->date);
-    hash = hash * 31 + hash64_of(credential->region);
-    return &cache->slots[hash % S3_SIGNING_CACHE_SLOTS];
-}
-
-static bool slot_holds(const struct s3_signing_slot *slot, struct slice secret,
-                       const struct s3_credential *credential)
-{
-    return slot->secret_bytes == secret.bytes &&
-           CRYPTO_memcmp(slot->secret, secret.data, secret.bytes) == 0 &&
-           slice_equal(slice_of(slot->date, 8), credential->date) &&
-           slice_equal(slice_of(slot->region, slot->region_bytes), credential->region);
-}
-
 static void signing_key(struct s3_signing_cache *cache, struct slice secret,
                         const struct s3_credential *credential, uint8_t out_key[32])
 {
-    if (cache == NULL) {
-        s3_signing_key_derive(secret, credential->date, credential->region, out_key);
+    struct slice date = credential->date, region = credential->region;
+    if (cache == NULL || region.bytes > sizeof cache->region) {
+        s3_signing_key_derive(secret, date, region, out_key);
         return;
     }
-    struct s3_signing_slot *slot = cache_slot(cache, credential);
-    if (!slot_holds(slot, secret, credential)) {
-        assert(credential->region.bytes <= S3_REGION_BYTES_MAX);
-        explicit_bzero(slot, sizeof *slot);
-        slot->secret_bytes = (uint16_t)secret.bytes;
-        slot->region_bytes = (uint8_t)credential->region.bytes;
-        memcpy(slot->secret, secret.data, secret.bytes);
-        memcpy(slot->date, credential->date.data, 8);
-        memcpy(slot->region, credential->region.data, credential->region.bytes);
-        s3_signing_key_derive(secret, credential->date, credential->region, slot->key);
+    assert(date.bytes == sizeof cache->date);
+    if (!slice_equal(slice_of(cache->date, sizeof cache->date), date) ||
+        !slice_equal(slice_of(cache->region, cache->region_bytes), region)) {
+        cache->region_bytes = (uint8_t)region.bytes;
+        memcpy(cache->date, date.data, date.bytes);
+        memcpy(cache->region, region.data, region.bytes);
+        s3_signing_key_derive(secret, date, region, cache->key);
     }
-    memcpy(out_key, slot->key, 32);
+    memcpy(out_key, cache->key, sizeof cache->key);
 }
 
 static void add_time(struct s3_failure *failure, const char *element, uint64_t ms)
@@ -421,6 +396,7 @@ enum s3_error s3_auth_verify(struct s3_request *request, struct slice secret,
     assert(request->credential.kind != S3_AUTH_ANONYMOUS);
     assert(!request->is_verified);
     assert(!known || secret.bytes > 0);
+    assert(known || cache == NULL);
     assert(secret.bytes <= S3_SECRET_BYTES_MAX);
     if (!known)
         secret = slice_of_text(dummy_secret);

@@ -68,7 +68,7 @@ shale_fuzz_target(webhdfs PRIVATE gateway_webhdfs)
 shale_fuzz_target(credentials gateway_auth PkgConfig::JANSSON PRIVATE gateway)
 foreach(function aead_open io_wall_ms io_now_ns io_deadline io_set_deadline protocol_serve
         inner_request_open access_enter_form access_leave_form access_resume access_find_seal_key
-        access_check_secret)
+        access_check_secret access_limit_session)
     target_link_options(fuzz_credentials PRIVATE -Wl,--wrap=${function})
 endforeach()
 shale_fuzz_target(console node_console)

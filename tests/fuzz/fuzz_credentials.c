@@ -55,6 +55,11 @@ enum s3_error __wrap_access_resume(struct io *io, struct context *context)
     return S3_OK;
 }
 
+enum s3_error __wrap_access_limit_session(struct io *io, struct context *context, struct slice text)
+{
+    return s3_policy_load(text, slice_of(NULL, 0), &context->session_policy);
+}
+
 enum s3_error __wrap_inner_request_open(struct io *io, struct context *context,
                                         const struct inner_request *request)
 {

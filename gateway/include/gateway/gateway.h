@@ -67,6 +67,7 @@ struct gateway_options {
     struct s3_config s3; /* borrowed strings */
     size_t
         body_budget_bytes; /* for bodies in flight, 0 = 256 MiB; used up: wait, then 503 SlowDown */
+    size_t access_cache_bytes; /* for keys, policies and lifecycle rules of all reactors */
     /* The bodies of other protocols continue in parts of this size; 0 = 5 GiB. */
     uint64_t body_part_bytes;
     uint64_t day_ms;                       /* of lifecycle rules; 0: a day */

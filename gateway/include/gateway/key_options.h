@@ -12,6 +12,8 @@
 
 #include <jansson.h>
 
+struct cache;
+
 /* The options that authentication enforces. Zero: none. */
 struct key_limits {
     bool disabled;
@@ -19,6 +21,8 @@ struct key_limits {
     bool is_waiting;          /* it is too new for this site (former_access.h) */
     uint64_t expires_ms;      /* 0: never */
     struct s3_policy *policy; /* a reference, or NULL */
+    bool depends_on_clock;    /* a maker can end without a change of its record */
+    struct cache *policies;   /* where equal policies are shared (access_cache.h); may be NULL */
 };
 /* Releases the policy. */
 void key_limits_deinit(struct key_limits *limits);
@@ -31,9 +35,9 @@ json_t *key_options_time(uint64_t ms);
  * releases. `out_record` and ERR_NOT_FOUND are those of meta_key_options_find. */
 enum err key_options_load(struct io *io, struct meta_client *meta, const struct identity *key,
                           struct bytes *out_record, json_t **out_options);
-/* The limits of the key and of its makers. Root's key has none. */
+/* Add the limits of the key and of its makers. Root's key has none. */
 enum err key_limits_load(struct io *io, struct meta_client *meta, const struct identity *key,
-                         struct key_limits *out_limits);
+                         struct key_limits *limits);
 
 /* The options as the admin API shows them, with "access_key" and "user". "maker" is an access key,
  * and "disabled" and "expires" take the makers into account. */

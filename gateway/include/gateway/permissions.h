@@ -27,16 +27,6 @@ bool permissions_policy_name_is_valid(struct slice name);
 struct json_t;
 struct permissions;
 
-/* Of `user`; a name that no record has counts as no policy. ERR_NOT_FOUND: no such user, or one
- * that is disabled or, in MinIO's dialect, in a disabled group. `user_id` selects among the grants
- * of an external user; any other, such as 0, selects the latest. */
-enum err permissions_load(struct io *io, struct meta_client *meta, struct slice user,
-                          uint64_t user_id, struct permissions **out_permissions);
-/* The same, limited to what each state since `horizon` has allowed (meta/access_history.h).
- * ERR_LOCKED: in one of them the user could do nothing, or they are unknown or too many. */
-enum err permissions_load_since(struct io *io, struct meta_client *meta, uint64_t horizon,
-                                struct slice user, uint64_t user_id,
-                                struct permissions **out_permissions);
 /* Whether a user's list "subjects" has a pattern for this one of a web identity. */
 bool subjects_admit(const struct json_t *subjects, const char *subject);
 /* Whether the user with that id is enabled. ERR_NOT_FOUND: it was removed. */
@@ -45,6 +35,11 @@ enum err permissions_check_user(struct io *io, struct meta_client *meta, struct 
 struct permissions *permissions_ref(struct permissions *permissions);
 void permissions_unref(struct permissions *permissions); /* by the thread that took it */
 DEFINE_AUTO(permissions, permissions_unref)
+
+/* An estimate of its memory, without the policies, which are shared. */
+size_t permissions_bytes(const struct permissions *permissions);
+/* Whether it can end without a change of any record. */
+bool permissions_depend_on_clock(const struct permissions *permissions);
 
 /* Append the stored form of the policy, be it built in or a template. ERR_NOT_FOUND. */
 enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct slice name,

@@ -22,8 +22,9 @@ static inline void bucket_lookup_deinit(struct bucket_lookup *lookup)
 
 /* From now on, the client keeps on each reactor what requests need of the root: the names of
  * storage classes, and the buckets while this host is busy. Reads stay linearizable
- * (meta/group/bucket_lease.h). Call it before the client is shared. */
-void meta_client_enable_caches(struct io *io, struct meta_client *client);
+ * (meta/group/bucket_lease.h). The buckets of all reactors take at most `bytes_max`. Call it before
+ * the client is shared. */
+void meta_client_enable_caches(struct io *io, struct meta_client *client, size_t bytes_max);
 
 /* Like meta_bucket_find, and reads the values of `kinds` too. The caller will look up `key` next.
  * `lookup` starts zeroed. Its `kinds` can have more, or lack some, which the caller then reads with

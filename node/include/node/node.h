@@ -47,6 +47,7 @@ struct node_options {
     const struct sign_in_options *sign_in; /* borrowed, or NULL */
     const struct trusted_proxies *proxies; /* likewise */
     struct kms_config kms;
+    size_t access_cache_bytes;      /* for keys, policies and bucket settings; 0 = 16 MiB */
     size_t body_budget_bytes;       /* 0 = the gateway's default */
     uint32_t connections_max;       /* see gateway_options */
     size_t peer_buffer_bytes;       /* for shards from, and again to, other hosts; 0 = default */

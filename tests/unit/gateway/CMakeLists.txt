@@ -56,5 +56,7 @@ foreach(name access_caches bucket_operations listing_operations multipart_operat
     shale_unit_test(${name} USES gateway_service node gateway exchange meta storaged kv runtime base
         PRIVATE gateway meta s3)
 endforeach()
+target_link_options(test_access_caches PRIVATE LINKER:--wrap=meta_access_find
+    LINKER:--wrap=s3_policy_load)
 target_link_options(test_directory_rename PRIVATE LINKER:--wrap=op_rename_object
     LINKER:--wrap=meta_prefix_rename)

@@ -326,6 +326,8 @@ static void serve(struct io *io, void *argument)
 {
     struct running *run = argument;
     const struct call *call = run->call;
+    if (call->start_delay_ms > 0)
+        assert_int_equal(io_sleep_ms(io, call->start_delay_ms), OK);
     struct memory_exchange *memory = run->memory;
     struct s3_signer signer = {
         .access_key = SLICE_LITERAL(ACCESS_KEY),

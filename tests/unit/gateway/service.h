@@ -71,6 +71,7 @@ struct call {
     size_t flip_at;        /* 1 + offset of a byte of the encoded body to damage, 0 = none */
     size_t read_bytes_max; /* a read of the body */
     uint64_t read_delay_ns;
+    uint32_t start_delay_ms;
     const char *peer;   /* or NULL */
     bool client_leaves; /* in the middle of the body; without one, before the answer */
 };

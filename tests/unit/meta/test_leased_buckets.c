@@ -10,6 +10,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+enum { BYTES_MAX = 4 << 20 };
+
 static void add(struct leased_buckets *cache, uint64_t epoch, uint64_t id, size_t policy_bytes)
 {
     struct bucket bucket = {.id = id};
@@ -24,7 +26,7 @@ static void add(struct leased_buckets *cache, uint64_t epoch, uint64_t id, size_
 static void a_bucket_is_found_by_name_and_by_id(void **state)
 {
     (void)state;
-    struct leased_buckets *cache = leased_buckets_new();
+    struct leased_buckets *cache = leased_buckets_new(BYTES_MAX);
     for (uint64_t id = 1; id <= 2000; id++)
         add(cache, 1, id, 2);
     const struct leased_bucket *found = leased_buckets_find(cache, 1, SLICE_LITERAL("b65"));
@@ -41,7 +43,7 @@ static void a_bucket_is_found_by_name_and_by_id(void **state)
 static void no_entry_is_used_in_another_epoch(void **state)
 {
     (void)state;
-    struct leased_buckets *cache = leased_buckets_new();
+    struct leased_buckets *cache = leased_buckets_new(BYTES_MAX);
     add(cache, 1, 1, 1);
     assert_null(leased_buckets_find_id(cache, 2, 1));
     add(cache, 1, 1, 1); /* by a slow reader */
@@ -54,9 +56,9 @@ static void no_entry_is_used_in_another_epoch(void **state)
 
 static void a_full_cache_drops_the_least_recently_used(void **state)
 {
-    enum { BYTES = META_BUCKET_CONFIG_BYTES_MAX, COUNT = 3 * LEASED_BUCKETS_BYTES_MAX / BYTES };
+    enum { BYTES = META_BUCKET_CONFIG_BYTES_MAX, COUNT = 3 * BYTES_MAX / BYTES };
     (void)state;
-    struct leased_buckets *cache = leased_buckets_new();
+    struct leased_buckets *cache = leased_buckets_new(BYTES_MAX);
     for (uint64_t id = 1; id <= COUNT; id++) {
         add(cache, 1, id, BYTES);
         assert_non_null(leased_buckets_find_id(cache, 1, 1));
@@ -64,7 +66,7 @@ static void a_full_cache_drops_the_least_recently_used(void **state)
     size_t bytes = 0;
     for (uint64_t id = 1; id <= COUNT; id++)
         bytes += leased_buckets_find_id(cache, 1, id) != NULL ? BYTES : 0;
-    assert_in_range(bytes, LEASED_BUCKETS_BYTES_MAX / 2, LEASED_BUCKETS_BYTES_MAX);
+    assert_in_range(bytes, BYTES_MAX / 2, BYTES_MAX);
     assert_null(leased_buckets_find(cache, 1, SLICE_LITERAL("b2")));
     assert_non_null(leased_buckets_find_id(cache, 1, COUNT));
     leased_buckets_free(cache);

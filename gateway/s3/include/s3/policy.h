@@ -26,15 +26,22 @@ struct s3_policy;
  * (s3/policy_dialect.h) gets MinIO's meaning here, and nowhere else (I300). */
 enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_failure *failure,
                             struct s3_policy **out_policy);
+/* The same for a text that s3_policy_new has accepted before. It skips the costly checks of the
+ * actions, so s3_policy_check_storable does not apply. */
+enum s3_error s3_policy_load(struct slice text, struct slice bucket, struct s3_policy **out_policy);
 struct s3_policy *s3_policy_ref(struct s3_policy *policy);
 void s3_policy_unref(struct s3_policy *policy); /* by the thread that took it */
 DEFINE_AUTO(s3_policy, s3_policy_unref)
 
-/* An unshared copy without a boundary. */
-struct s3_policy *s3_policy_copy(const struct s3_policy *policy);
-/* Make `policy`, which is not shared yet, allow only what `boundary` allows too, and deny what it
- * denies. Takes `boundary`, which can be NULL. */
-void s3_policy_set_boundary(struct s3_policy *policy, struct s3_policy *boundary);
+/* Whether it has more than one reference. */
+bool s3_policy_is_shared(const struct s3_policy *policy);
+/* An estimate of the memory that it and its boundaries occupy, without the statements that
+ * s3_policy_bounded has borrowed. */
+size_t s3_policy_bytes(const struct s3_policy *policy);
+
+/* A new policy with the statements of `policy`, which allows only what `boundary` allows too, and
+ * denies what it denies. Takes `boundary`, which can be NULL and replaces that of `policy`. */
+struct s3_policy *s3_policy_bounded(struct s3_policy *policy, struct s3_policy *boundary);
 
 /* Whether a policy that was just submitted may be stored. S3_MALFORMED_POLICY: it has an item that
  * could never take effect. */

@@ -19,7 +19,6 @@ enum {
     S3_SKEW_MS_MAX = 15 * 60 * 1000,
     S3_PRESIGN_SECONDS_MAX = 7 * 24 * 3600,
     S3_SIGNING_KEY_BYTES = 32,
-    S3_SIGNING_CACHE_SLOTS = 128,
     S3_SECRET_BYTES_MAX = 128,
     S3_ACCESS_KEY_BYTES_MAX = 128,
     S3_REGION_BYTES_MAX = 64,
@@ -29,26 +28,21 @@ enum {
 void s3_signing_key_derive(struct slice secret, struct slice date, struct slice region,
                            uint8_t out_key[S3_SIGNING_KEY_BYTES]);
 
-/* Derived keys, direct mapped, one cache per reactor. A slot holds the secret it was made from, so
- * a changed secret simply misses. Memory is wiped on replacement and by deinit. Zero is empty. */
+/* The key that was last derived from one secret, for the secret's owner to keep and to wipe. Zero
+ * is empty. A key for a longer region is not kept. */
 struct s3_signing_cache {
-    struct s3_signing_slot {
-        uint16_t secret_bytes; /* 0: empty */
-        uint8_t region_bytes;
-        uint8_t secret[S3_SECRET_BYTES_MAX];
-        uint8_t region[S3_REGION_BYTES_MAX];
-        uint8_t date[8];
-        uint8_t key[S3_SIGNING_KEY_BYTES];
-    } slots[S3_SIGNING_CACHE_SLOTS];
+    uint8_t key[S3_SIGNING_KEY_BYTES];
+    uint8_t date[8];
+    uint8_t region_bytes;
+    uint8_t region[31];
 };
-void s3_signing_cache_deinit(struct s3_signing_cache *cache);
 
 /* Verify the signature of a request that is not anonymous; on OK the accessors of s3/request.h
  * open.
  *
  * secret   of the credential's access key, 1..S3_SECRET_BYTES_MAX bytes; data NULL when there is no
  *          such key or it is disabled
- * cache    may be NULL
+ * cache    of that secret, or NULL
  * now_ms   the server's clock
  *
  * S3_REQUEST_TIME_TOO_SKEWED   header: more than 15 minutes away

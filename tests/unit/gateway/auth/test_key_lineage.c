@@ -30,7 +30,7 @@ static json_t *prepare_maker(struct io *io, struct meta_client *meta)
 /* Of a key of another user that `maker` has created. */
 static struct key_limits limits_under(struct io *io, struct meta_client *meta, const json_t *maker)
 {
-    struct key_limits limits;
+    struct key_limits limits = {0};
     json_auto_t *lineage = json_pack("[{s:s, s:s}]", "access_key", "made", "user", "bob");
     assert_int_equal(key_lineage_extend(io, meta, maker, lineage), OK);
     assert_int_equal(key_lineage_limits(lineage, &limits), OK);

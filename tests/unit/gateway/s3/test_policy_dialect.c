@@ -119,7 +119,7 @@ static void no_denied_action_is_lost(void **state)
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO(s3_policy) policy = submit(S3_POLICY_MARKED, cases[i][0]);
-        AUTO(s3_policy) copy = s3_policy_copy(policy);
+        AUTO(s3_policy) copy = s3_policy_bounded(policy, NULL);
         s3_policy_unref(TAKE(policy));
         assert_int_equal(judge(copy, cases[i][1], NULL), S3_VERDICT_DENY);
     }

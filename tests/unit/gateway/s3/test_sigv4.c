@@ -573,29 +573,39 @@ static void unsigned_payloads_can_be_refused_without_tls(void **state)
     assert_int_equal(verify_head(&head.text.head, &strict, SECRET, T0, NULL, NULL), S3_OK);
 }
 
-static void the_cache_follows_the_secret(void **state)
+static void the_cache_follows_the_day_and_the_region(void **state)
 {
     (void)state;
-    static struct s3_signing_cache cache;
+    struct s3_signing_cache cache = {0};
     static const struct {
-        const char *secret;
-        enum s3_error error;
+        unsigned day;
+        const char *region;
     } steps[] = {
-        {SECRET, S3_OK},
-        {SECRET, S3_OK},
-        {"changed", S3_SIGNATURE_DOES_NOT_MATCH},
-        {NULL, S3_INVALID_ACCESS_KEY_ID},
-        {SECRET, S3_OK},
+        {24, "us-east-1"},
+        {24, "us-east-1"},
+        {25, "us-east-1"},
+        {25, "eu-west-1"},
+        {25, "a-region-whose-name-is-too-long-for-the-cache"},
+        {25, "a-region-whose-name-is-too-long-for-it-as-well"},
+        {24, "eu-west-1"},
     };
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-        AUTO_VALUE(signed_head) head = {0};
+        char text[256];
+        (void)snprintf(text, sizeof text,
+                       "GET /abc/k HTTP/1.1\nhost: h\nx-amz-date: 201305%uT000000Z\n"
+                       "x-amz-content-sha256: UNSIGNED-PAYLOAD\n",
+                       steps[i].day);
+        struct s3_signer signer = signer_at(T0 + (steps[i].day - 24) * UINT64_C(86400000));
+        signer.region = slice_of_text(steps[i].region);
+        AUTO_VALUE(signed_head) head = {.extra = {.max = 32768}};
         AUTO(s3_request) request = NULL;
-        sign_head(&head, "GET /abc/k HTTP/1.1\n" BASIC);
+        head_text_init(&head.text, text);
+        s3_signer_authorize(&signer, &head.text.head, &head.extra, NULL);
+        add_header(&head.text, "Authorization", bytes_slice(&head.extra));
         assert_int_equal(s3_request_new(&head.text.head, &config, NULL, &request), S3_OK);
-        assert_int_equal(s3_auth_verify(request, slice_of_text(steps[i].secret), &cache, T0, NULL),
-                         steps[i].error);
+        assert_int_equal(s3_auth_verify(request, signer.secret, &cache, signer.now_ms, NULL),
+                         S3_OK);
     }
-    s3_signing_cache_deinit(&cache);
 }
 
 /* "Signing and Authenticating REST Requests", query string example of version 2. */
@@ -739,7 +749,7 @@ int main(void)
         cmocka_unit_test(a_presigned_query_stands_for_headers),
         cmocka_unit_test(an_unknown_key_is_told_from_a_bad_signature),
         cmocka_unit_test(unsigned_payloads_can_be_refused_without_tls),
-        cmocka_unit_test(the_cache_follows_the_secret),
+        cmocka_unit_test(the_cache_follows_the_day_and_the_region),
         cmocka_unit_test(the_version_2_example_of_aws_verifies),
         cmocka_unit_test(version_2_signs_resource_and_amz_headers),
         cmocka_unit_test(version_2_can_be_switched_off),

@@ -26,6 +26,7 @@ enum {
     LISTING_BYTES_MAX = 64 << 10,
     SERVER_NAME_BYTES = 256,
     NAME_WARNING_INTERVAL_S = 60,
+    TICKET_KEY_S_MAX = 3600,
     UNREADABLE_LOOKS_MAX = 2, /* a file may be away for a moment while it is replaced */
 };
 
@@ -53,6 +54,8 @@ struct pair {
 struct http_tls {
     struct pair pairs[PAIRS_MAX]; /* the first is the default */
     uint32_t pair_count;
+    gnutls_datum_t *ticket_keys; /* by reactor, which owns its entry; all have the same bytes */
+    uint64_t ticket_key_ns;      /* when that key was made */
     struct buf *chain_pem;
     struct buf *key_pem;
     bool asked;                       /* to look now */
@@ -220,6 +223,11 @@ void http_tls_attach(struct connection *connection)
     gnutls_transport_set_vec_push_function(session, push);
     gnutls_handshake_set_hook_function(session, GNUTLS_HANDSHAKE_ANY, GNUTLS_HOOK_BOTH,
                                        on_handshake);
+    const struct reactor *reactor = connection->reactor;
+    const gnutls_datum_t *key = &reactor->server->tls->ticket_keys[io_reactor_index(reactor->io)];
+    gnutls_db_set_cache_expiration(session, TICKET_KEY_S_MAX);
+    if (key->data != NULL)
+        (void)gnutls_session_ticket_enable_server(session, key); /* or the handshake is full */
 }
 
 void http_tls_detach(struct connection *connection)
@@ -227,6 +235,49 @@ void http_tls_detach(struct connection *connection)
     connection->tls = NULL;
     connection->tls_established = false;
     certificate_unref(TAKE(connection->certificate));
+}
+
+/* --- session tickets --- */
+
+static void ticket_key_deinit(gnutls_datum_t *key)
+{
+    if (key->data != NULL)
+        explicit_bzero(key->data, key->size);
+    mem_free(key->data);
+    *key = (gnutls_datum_t){0};
+}
+
+struct rotation {
+    struct http_tls *tls;
+    gnutls_datum_t key; /* empty: none could be made */
+};
+
+static void rotate_on(struct io *io, void *argument)
+{
+    const struct rotation *rotation = argument;
+    gnutls_datum_t *key = &rotation->tls->ticket_keys[io_reactor_index(io)];
+    ticket_key_deinit(key);
+    if (rotation->key.data != NULL)
+        *key = (gnutls_datum_t){(unsigned char *)mem_copy(rotation->key.data, rotation->key.size),
+                                rotation->key.size};
+}
+
+/* GnuTLS derives changing keys from this one, but whoever learns it could derive them all. A
+ * session takes only one key, so all earlier tickets become void. */
+static void rotate_ticket_key(struct io *io, struct http_server *server)
+{
+    struct rotation rotation = {.tls = server->tls};
+    int code = gnutls_session_ticket_key_generate(&rotation.key);
+    if (code < 0)
+        log_warn("tls: cannot make a key for session tickets; no session is resumed for now: %s",
+                 gnutls_strerror(code));
+    for (unsigned i = 0; i < server->reactor_count; i++)
+        io_call(io, io_reactor(io, i), rotate_on, &rotation);
+    server->tls->ticket_key_ns = io_now_ns(io);
+    if (code < 0)
+        return;
+    explicit_bzero(rotation.key.data, rotation.key.size);
+    gnutls_free(rotation.key.data);
 }
 
 /* --- the files --- */
@@ -319,6 +370,7 @@ static void install(struct io *io, struct http_server *server, struct pair *pair
 {
     for (unsigned i = 0; i < server->reactor_count; i++)
         io_call(io, io_reactor(io, i), install_on, &(struct install){pair, certificate});
+    rotate_ticket_key(io, server); /* a resumed session is not shown the new certificate */
     publish_validity(server->tls);
     int64_t begins_s = certificate_begins_s(certificate);
     int64_t expires_s = certificate_expires_s(certificate);
@@ -383,6 +435,8 @@ static enum err watch(struct io *io, struct task *task)
     struct http_server *server = task->owner;
     struct http_tls *tls = server->tls;
     enum err err = OK;
+    if (io_now_ns(io) - tls->ticket_key_ns >= TICKET_KEY_S_MAX * IO_NS_PER_S)
+        rotate_ticket_key(io, server);
     task->subject = tls->pairs[0].chain_path;
     for (struct pair *pair = tls->pairs; pair < tls->pairs + tls->pair_count; pair++) {
         enum err found = look(io, server, pair);
@@ -480,6 +534,7 @@ enum err http_tls_start(struct io *io, struct http_server *server)
 {
     struct http_tls *tls = tls_new(&server->options);
     server->tls = tls;
+    tls->ticket_keys = mem_alloc_array(server->reactor_count, sizeof *tls->ticket_keys);
     tls->asked = true; /* report at once */
     /* The paths are not borrowed. */
     if (add_pair(io, server, TAKE(server->options.tls_certificate_path),
@@ -501,6 +556,9 @@ void http_tls_stop(struct io *io, struct http_server *server)
         mem_free(pair->chain_path);
         mem_free(pair->key_path);
     }
+    for (unsigned i = 0; i < server->reactor_count; i++)
+        ticket_key_deinit(&tls->ticket_keys[i]);
+    mem_free(tls->ticket_keys);
     buf_unref(tls->chain_pem);
     (void)madvise(tls->key_pem->data, tls->key_pem->capacity, MADV_DODUMP);
     buf_unref(tls->key_pem);

@@ -6,7 +6,11 @@
  *
  * The two files are read once a second and compared with what is in use. A pair that differs is
  * taken when it was the same at two looks in a row, so that files replaced one after the other are
- * not taken in between; a pair that is not good is reported once and the old one stays. */
+ * not taken in between; a pair that is not good is reported once and the old one stays.
+ *
+ * Sessions are resumed from tickets (RFC 8446 §4.6.1, RFC 5077), without early data. Their key is
+ * only in memory, and is replaced every hour and with each certificate. No client certificate is
+ * requested, so a ticket carries no identity. */
 #pragma once
 #include "http_private.h"
 

@@ -169,6 +169,36 @@ def test_the_certificate_is_replaced_under_load(new_https, authority):
     server.stop()
 
 
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=lambda version: version.name)
+def test_sessions_are_resumed_until_the_certificate_is_replaced(new_https, authority, version):
+    server = new_https(authority.give(f"resumed-{version.name}", 20, "ec")).start()
+    context = server.context()
+    context.minimum_version = context.maximum_version = version
+
+    def request(session):
+        plain = socket.create_connection(("127.0.0.1", server.port), timeout=30)
+        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        with context.wrap_socket(plain, server_hostname="127.0.0.1", session=session) as connection:
+            connection.sendall(b"HEAD / HTTP/1.1\r\nHost: a\r\n\r\n")
+            assert connection.recv(4096).startswith(b"HTTP/1.1 4")  # TLS 1.3 sends its tickets before this
+            return connection.session, (connection.session_reused, int(connection.getpeercert()["serialNumber"], 16))
+
+    session, outcome = request(None)
+    assert outcome == (False, 20)
+    assert 0 < session.ticket_lifetime_hint <= 3600
+    for _ in range(200):
+        session, outcome = request(session)
+        assert outcome == (True, 20)
+
+    server.replace(authority.give(f"renewed-{version.name}", 21, "ec"))
+    server.hang_up()
+    assert eventually(lambda: server.reloads("taken") == 1, 10)
+    session, outcome = request(session)
+    assert outcome == (False, 21)
+    assert request(session)[1] == (True, 21)
+    server.stop()
+
+
 def test_a_bad_pair_keeps_the_old_one(new_https, authority):
     one, two, three = (authority.give(f"bad-{serial}", serial) for serial in (21, 22, 23))
     encrypted = authority.folder / "encrypted-key.pem"

@@ -113,6 +113,7 @@ struct walk {
     /* Of the present key: */
     struct key_bound at;
     bool is_current, is_preserved;
+    struct version_row row; /* the current one; only its head unless the key is preserved */
     struct bytes values[2];
 };
 
@@ -180,19 +181,31 @@ static void walk_next(struct walk *walk)
     }
 }
 
+static enum err walk_read_current(struct walk *walk)
+{
+    if (!walk->is_current)
+        return OK;
+    kv_iterator_settle(walk->current);
+    TRY(kv_iterator_error(walk->current));
+    struct slice value = kv_iterator_value(walk->current);
+    TRY(walk->is_preserved ? version_row_decode(value, &walk->row)
+                           : version_row_decode_head(value, &walk->row));
+    walk->builder.has_rename_lock |= walk->row.has_rename_lock;
+    return OK;
+}
+
+static bool current_is_in(const struct walk *walk, uint64_t generation)
+{
+    return walk->is_current && (generation == 0 || walk->row.generation < generation);
+}
+
 /* The present key's row in a snapshot, or its current one for the generation 0. */
 static enum err walk_find(struct walk *walk, uint64_t generation, struct bytes *value,
                           struct version *out_version)
 {
-    struct version_row *row = &out_version->row;
-    out_version->exists = false;
-    if (walk->is_current) {
-        kv_iterator_settle(walk->current);
-        TRY(kv_iterator_error(walk->current));
-        TRY(version_row_decode(kv_iterator_value(walk->current), row));
-        walk->builder.has_rename_lock |= row->has_rename_lock;
-        out_version->exists = generation == 0 || row->generation < generation;
-    }
+    out_version->exists = current_is_in(walk, generation);
+    if (out_version->exists)
+        out_version->row = walk->row;
     if ((out_version->exists && generation < GENERATION_RETAINED) || generation == 0 ||
         !walk->is_preserved)
         return OK;
@@ -200,7 +213,7 @@ static enum err walk_find(struct walk *walk, uint64_t generation, struct bytes *
     enum err err =
         seek_preserved(walk->preserved, key_bound_position(&walk->at), generation, value, &copy);
     if (err == OK) {
-        *row = copy;
+        out_version->row = copy;
         out_version->exists = !copy.is_marker;
     }
     return err == ERR_NOT_FOUND ? OK : err;
@@ -209,9 +222,18 @@ static enum err walk_find(struct walk *walk, uint64_t generation, struct bytes *
 /* Adds at most one entry, and moves on. */
 typedef enum err visit_fn(struct walk *walk, uint64_t compared);
 
+/* A page that ends with a common prefix is continued behind all its keys, so none of them may be
+ * left. If one is, it is the present key, with which the page can end instead. */
+static bool can_end_with(const struct walk *walk, struct slice skipped)
+{
+    return list_common_prefix(&walk->query, skipped).bytes < skipped.bytes ||
+           !slice_starts_with(walk_key(walk), skipped);
+}
+
 static enum err walk_keys(struct walk *walk, visit_fn *visit, uint64_t compared,
                           bool *out_truncated)
 {
+    struct key_bound last = {0}; /* the previous key, if it was skipped beyond the limit */
     for (*out_truncated = true;; walk->examined++) {
         enum err err = walk_peek(walk);
         if (err != OK) {
@@ -221,14 +243,16 @@ static enum err walk_keys(struct walk *walk, visit_fn *visit, uint64_t compared,
         uint32_t count = walk->builder.count;
         if (count == walk->query.max)
             return OK;
-        TRY(visit(walk, compared));
-        /* A page that ends with a common prefix would be continued behind all its keys. */
-        struct slice key = walk_key(walk);
-        if (walk->examined >= KEYS_EXAMINED_MAX && walk->builder.count == count &&
-            list_common_prefix(&walk->query, key).bytes < key.bytes) {
-            list_add(&walk->builder, key)->change = KEY_SKIPPED;
+        struct slice skipped = key_bound_position(&last).key;
+        if (skipped.bytes > 0 && can_end_with(walk, skipped)) {
+            list_add(&walk->builder, skipped)->change = KEY_SKIPPED;
             return OK;
         }
+        TRY(walk_read_current(walk));
+        TRY(visit(walk, compared));
+        last.key_bytes = 0;
+        if (walk->examined >= KEYS_EXAMINED_MAX && walk->builder.count == count)
+            last = walk->at;
     }
 }
 
@@ -310,6 +334,11 @@ bool objects_are_equal(const struct version_row *a, const struct version_row *b)
 
 static enum err list_change(struct walk *walk, uint64_t compared)
 {
+    if (!walk->is_preserved &&
+        current_is_in(walk, walk->query.snapshot) == current_is_in(walk, compared)) {
+        walk_next(walk);
+        return OK;
+    }
     struct version before;
     struct version after;
     TRY(walk_find(walk, walk->query.snapshot, &walk->values[0], &before));

@@ -6,6 +6,7 @@
 #include "meta/rename.h"
 #include "meta/rewrap.h"
 #include "snapshot_fixture.h"
+#include "state_snapshot.h"
 
 static struct snapshot_usage *usage_of_snapshots(void)
 {
@@ -178,6 +179,40 @@ static void a_listing_passes_any_number_of_later_keys(void **state)
     assert_false(page->truncated);
     assert_true(page->entries[0].is_prefix);
     assert_true(slice_equal_text(page->entries[1].key, "e"));
+    close_world();
+}
+
+/* A page cannot end with such a key while keys of its folder are left. */
+static void a_scan_is_bounded_among_later_keys_that_are_their_own_folders(void **state)
+{
+    (void)state;
+    enum { EXAMINED_MAX = 16384 };
+    static const char *const folders[] = {"16384/", "17000/"};
+    open_world();
+    put_object("16384/a", LAYOUT_INLINE);
+    put_object("17000/a", LAYOUT_INLINE);
+    uint64_t monday = take_snapshot("monday");
+    remove_key("16384/a");
+    for (unsigned i = 0; i <= 17000; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "%05u/", i);
+        struct command_put put = {.bucket_id = the.bucket.id, .key = TEXT(key)};
+        EXPECT_OK(cluster_propose(&the.cluster, COMMAND(OBJECT_PUT, .put = put)).err);
+    }
+    struct list_query query = {
+        .bucket_id = the.bucket.id, .delimiter = TEXT("/"), .snapshot = monday, .max = 5};
+    AUTO(list_page) first = NULL;
+    uint64_t reads = kv_memory_totals(the.cluster.world).reads;
+    EXPECT_OK(state_snapshot_list(the_lane(), the.cluster.stores[0].state, &query, &first));
+    assert_in_range(kv_memory_totals(the.cluster.world).reads - reads, 1, EXAMINED_MAX + 20);
+    assert_true(first->truncated);
+    AUTO(list_page) page = NULL;
+    EXPECT_OK(meta_object_list(NULL, the.client, &query, &page));
+    assert_int_equal(page->count, 2);
+    assert_false(page->truncated);
+    for (size_t i = 0; i < 2; i++)
+        assert_true(page->entries[i].is_prefix &&
+                    slice_equal_text(page->entries[i].key, folders[i]));
     close_world();
 }
 
@@ -508,6 +543,7 @@ int main(void)
         cmocka_unit_test(an_append_does_not_show_in_a_snapshot),
         cmocka_unit_test(clients_cannot_name_a_preserved_row_but_maintenance_finds_it),
         cmocka_unit_test(a_listing_passes_any_number_of_later_keys),
+        cmocka_unit_test(a_scan_is_bounded_among_later_keys_that_are_their_own_folders),
         cmocka_unit_test(a_snapshot_has_no_write_without_the_earlier_ones),
         cmocka_unit_test(a_snapshot_sees_exactly_one_name_of_a_rename),
         cmocka_unit_test(a_snapshot_has_all_or_nothing_of_a_deleted_prefix),

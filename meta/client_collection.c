@@ -3,35 +3,59 @@
 
 #include "all_ranges.h"
 #include "free_list_calls.h"
+#include "meta/manifest.h"
 #include "query_references.h"
 #include "references.h"
 
+/* Below FEATURE_GUARDED_MANIFESTS no reader relies on a job to wait, so all count as found. */
+static enum err find_jobs(struct io *io, struct meta_client *client, uint64_t group,
+                          struct meta_read_point *point, struct has_jobs_query *out_jobs)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, client, &level));
+    *out_jobs =
+        (struct has_jobs_query){.point = point,
+                                .with_positions = level_has(level, FEATURE_GUARDED_MANIFESTS),
+                                .last = UINT64_MAX};
+    return client_query_at(io, client, group, &has_jobs_query, out_jobs);
+}
+
 enum err free_list_read(struct io *io, struct meta_client *client, uint64_t group, bool is_logical,
                         uint64_t after, uint32_t max, struct free_page **out_page,
-                        bool *out_has_jobs)
+                        uint64_t *out_last_job)
 {
     struct meta_read_point point = {0};
-    struct has_jobs_query jobs = {.point = &point};
-    TRY(client_query_at(io, client, group, &has_jobs_query, &jobs));
-    if (jobs.has_jobs) {
-        struct command expand = {.type = COMMAND_EXPAND};
-        struct result result;
-        TRY(client_propose_to(io, client, group, &expand, &result));
-    }
-    struct free_list_query query = {.after = after,
-                                    .max = max < FREE_PAGE_MAX ? max : FREE_PAGE_MAX,
-                                    .point = jobs.has_jobs ? NULL : &point};
+    struct has_jobs_query jobs;
+    TRY(find_jobs(io, client, group, &point, &jobs));
+    struct free_list_query query = {
+        .after = after, .max = max < FREE_PAGE_MAX ? max : FREE_PAGE_MAX, .point = &point};
     TRY(client_query_at(io, client, group, is_logical ? &freed_list_query : &free_list_query,
                         &query));
     *out_page = query.page;
-    *out_has_jobs = jobs.has_jobs;
+    *out_last_job = jobs.has_jobs ? jobs.last : 0;
+    return OK;
+}
+
+enum err jobs_advance(struct io *io, struct meta_client *client, uint64_t group, uint64_t last_job,
+                      unsigned steps_max)
+{
+    for (unsigned i = 0; i < steps_max; i++) {
+        struct has_jobs_query jobs;
+        struct result result;
+        TRY(find_jobs(io, client, group, NULL, &jobs));
+        if (!jobs.has_jobs || jobs.first > last_job)
+            break;
+        TRY(client_propose_to(io, client, group, &(struct command){.type = COMMAND_EXPAND},
+                              &result));
+    }
     return OK;
 }
 
 enum err meta_free_list(struct io *io, struct meta_client *client, uint64_t after, uint32_t max,
                         struct free_page **out_page)
 {
-    return free_list_read(io, client, META_ROOT_GROUP, false, after, max, out_page, &(bool){false});
+    TRY(jobs_advance(io, client, META_ROOT_GROUP, UINT64_MAX, 1));
+    return free_list_read(io, client, META_ROOT_GROUP, false, after, max, out_page, &(uint64_t){0});
 }
 
 enum err free_list_forget(struct io *io, struct meta_client *client, uint64_t group,

@@ -15,7 +15,11 @@
 
 #include <stdlib.h>
 
-enum { BATCH_BLOCKS = 8192, PAGE_BLOCKS_MIN = 32 };
+enum {
+    BATCH_BLOCKS = 8192,
+    PAGE_BLOCKS_MIN = 32,
+    JOB_STEPS_MAX = 16, /* of a list in one batch; they free at most about BATCH_BLOCKS */
+};
 
 struct free_list {
     uint64_t group;
@@ -29,6 +33,7 @@ struct free_list {
     struct free_page *page;
     bool is_whole;       /* the page has all entries */
     uint32_t left_count; /* of its entries, that are not forgotten */
+    uint64_t last_job;   /* see free_list_read */
 };
 
 struct free_cursor {
@@ -121,14 +126,13 @@ static void read_list(struct io *io, uint32_t index, void *context)
     struct free_list *list = &round->cursor->lists[index];
     if (!list->is_due)
         return;
-    bool has_jobs = false;
     enum err err = free_list_read(io, round->client, list->group, round->is_split, list->after,
-                                  round->page_max, &list->page, &has_jobs);
+                                  round->page_max, &list->page, &list->last_job);
     note_error(round, list, err);
     if (err != OK)
         return;
     uint32_t count = list->page->count;
-    list->has_more = has_jobs || count == round->page_max;
+    list->has_more = list->last_job != 0 || count == round->page_max;
     list->is_whole = list->after == 0 && !list->has_more;
     list->left_count = count;
     if (!list->has_more)
@@ -156,13 +160,14 @@ static enum err read_lists(struct io *io, struct round *round)
         if (page == NULL)
             continue;
         batch->has_more |= list->has_more;
+        batch->has_jobs |= list->last_job != 0;
         ARRAY_RESIZE(batch->blocks, batch->count + page->count + 1);
         for (uint32_t i = 0; i < page->count; i++)
             batch->blocks[batch->count++] = (struct freed_block){list->group, page->entries[i]};
     }
     if (batch->count > 0)
         qsort(batch->blocks, batch->count, sizeof *batch->blocks, compare_by_id);
-    return err != OK || batch->count > 0 ? err : round->err;
+    return err != OK || batch->count > 0 || batch->has_jobs ? err : round->err;
 }
 
 /* --- forgetting --- */
@@ -185,12 +190,25 @@ static void forget_in_list(struct io *io, uint32_t index, void *context)
         list->left_count -= count;
 }
 
+static void advance_jobs_of_list(struct io *io, uint32_t index, void *context)
+{
+    struct round *round = context;
+    struct free_list *list = &round->cursor->lists[index];
+    if (list->last_job == 0)
+        return;
+    enum err err = jobs_advance(io, round->client, list->group, list->last_job, JOB_STEPS_MAX);
+    note_error(round, list, err);
+    list->has_more &= err == OK;
+}
+
 enum err meta_free_batch_done(struct io *io, struct meta_client *client, struct free_cursor *cursor,
                               struct free_batch *batch)
 {
     struct round round = {.client = client, .cursor = cursor, .batch = batch};
     if (batch->count > 0)
         TRY(fan_out(io, cursor->count, RANGE_VISITS_MAX, forget_in_list, &round));
+    if (batch->has_jobs)
+        TRY(fan_out(io, cursor->count, RANGE_VISITS_MAX, advance_jobs_of_list, &round));
     for (struct free_list *list = cursor->lists; list < cursor->lists + cursor->count; list++)
         list->is_empty |= list->is_whole && list->left_count == 0;
     return round.err;
@@ -349,6 +367,7 @@ enum err meta_free_batch_read(struct io *io, struct meta_client *client, struct 
         list->is_due = which == FREE_ROUND_NEXT && list->has_more;
         list->has_more = list->is_whole = false;
         list->left_count = 0;
+        list->last_job = 0;
     }
     if (which == FREE_ROUND_FIRST)
         TRY(group_visit_led(io, client->root, note_led_group, &round));

@@ -4,6 +4,7 @@
 #include "meta/append.h"
 #include "meta/bucket_lookup.h"
 #include "meta/chunks.h"
+#include "meta/manifest.h"
 #include "meta/prefix_crc.h"
 #include "query_object.h"
 #include <assert.h>
@@ -395,6 +396,23 @@ enum err meta_object_extents(struct io *io, struct meta_client *client, const st
     return OK;
 }
 
+enum err meta_guarded_extents(struct io *io, struct meta_client *client,
+                              const struct object *object, uint64_t offset, uint32_t max,
+                              struct extent_page **out_page, bool *out_is_kept)
+{
+    assert(object->layout == LAYOUT_PARTS);
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, client, &level));
+    struct object_extents_query query = {.object = *object,
+                                         .offset = offset,
+                                         .max = max < EXTENT_PAGE_MAX ? max : EXTENT_PAGE_MAX,
+                                         .is_guarded = level_has(level, FEATURE_GUARDED_MANIFESTS)};
+    TRY(client_query_owner(io, client, position_of(object), &object_extents_query, &query, NULL));
+    *out_page = query.page;
+    *out_is_kept = query.is_kept;
+    return OK;
+}
+
 enum err meta_object_parts(struct io *io, struct meta_client *client, const struct object *object,
                            uint32_t after, uint32_t max, struct part_page **out_page)
 {
@@ -405,6 +423,38 @@ enum err meta_object_parts(struct io *io, struct meta_client *client, const stru
     struct object_parts_query query = {.object = *object, .after = after, .max = max};
     TRY(client_query_owner(io, client, position_of(object), &object_parts_query, &query, NULL));
     *out_page = query.page;
+    return OK;
+}
+
+/* Hosts of the previous release can only list the parts. */
+static enum err find_part_by_listing(struct io *io, struct meta_client *client,
+                                     struct part_find_query *query)
+{
+    AUTO(part_page) page = NULL;
+    TRY(meta_object_parts(io, client, &query->object, 0, query->number, &page));
+    for (uint32_t i = 0; i < page->count; i++) {
+        query->part = page->parts[i];
+        if (query->part.number == query->number)
+            return OK;
+        query->offset += query->part.bytes;
+    }
+    return FAIL(ERR_NOT_FOUND, "part=%u", query->number);
+}
+
+enum err meta_object_part_find(struct io *io, struct meta_client *client,
+                               const struct object *object, uint32_t number, struct part *out_part,
+                               uint64_t *out_offset)
+{
+    if (object->layout != LAYOUT_PARTS)
+        return FAIL(ERR_NOT_FOUND, "part=%u", number);
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, client, &level));
+    struct part_find_query query = {.object = *object, .number = number};
+    TRY(level_has(level, FEATURE_GUARDED_MANIFESTS)
+            ? client_query_owner(io, client, position_of(object), &part_find_query, &query, NULL)
+            : find_part_by_listing(io, client, &query));
+    *out_part = query.part;
+    *out_offset = query.offset;
     return OK;
 }
 

@@ -45,7 +45,6 @@ static enum s3_error send_range(struct io *io, struct context *context,
     if (bytes == 0)
         return from_transport(exchange_respond(io, exchange, status, slice_of(NULL, 0)));
     struct sending sending = {.context = context, .status = status, .bytes = bytes};
-    object_reader_set_response(reader, exchange);
     return object_reader_run(io, reader, send_piece, &sending);
 }
 
@@ -64,8 +63,8 @@ static enum s3_error attempt(struct io *io, struct context *context,
     if (exchange_is_head(context->exchange)) {
         read_guard_narrow(&context->guard, NULL, 0);
     } else {
-        enum err err = object_reader_open(io, context, download->object, &download->encryption,
-                                          download->range, &context->guard, &reader);
+        enum err err = object_reader_open_response(io, context, download->object,
+                                                   &download->encryption, download->range, &reader);
         download->is_stale = err == ERR_STALE;
         TRY(s3_error_from(err, "object extents"));
     }

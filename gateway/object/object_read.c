@@ -6,6 +6,7 @@
 #include "base/compare.h"
 #include "base/mem.h"
 #include "gateway/chunk_cipher.h"
+#include "meta/manifest.h"
 #include "piece_read.h"
 #include "read_window.h"
 #include "runtime/reactor_roles.h"
@@ -14,6 +15,7 @@
 
 enum {
     EXTENT_PAGE_MAX = 1024,
+    EXTENTS_AHEAD = 8,           /* that are kept loaded while the rest is deferred */
     EXTRA_EXTENTS_MAX = 1 << 20, /* of all readers together: about 50 MiB */
     /* For how many extents to ask: parts but the last have 5 MiB or more. */
     EXTENT_BYTES_USUAL = 5 << 20,
@@ -25,6 +27,8 @@ enum {
     STREAMED_PIECE_BYTES = 512 << 10,
     LOCKSTEP_PIECE_BYTES = 256 << 10,
 };
+/* Many responses to an open range are abandoned sooner. The collector waits for this long. */
+#define DEFER_NS_MAX (100 * IO_NS_PER_MS)
 /* A consumer that spends this long on one piece loses what was read ahead. */
 #define CONSUME_NS_MAX IO_NS_PER_S
 /* On average, for a small piece: at this pace it would not lose a large one. */
@@ -46,12 +50,18 @@ struct object_reader {
     uint32_t extent_count;
     uint32_t extent_index; /* of the extent where `offset` is, or before it */
     uint32_t extra_count;  /* its share of the gateway's extra_extents */
-    bool begun;            /* a piece was read */
-    bool is_fine;          /* the stripes of the last piece */
+    /* The guard is not narrowed yet, and keeps the extents that are missing (meta/manifest.h). */
+    bool is_loading;
+    uint64_t defer_until_ns; /* they are then loaded only as they are approached */
+    struct fiber *loader;    /* NULL: none runs */
+    struct signal progress;  /* of the loader, or of the fetches that it keeps ahead of */
+    bool is_closing;
+    bool begun;   /* a piece was read */
+    bool is_fine; /* the stripes of the last piece */
     struct download_memory memory;
     struct read_window window;
     struct list fetches;       /* in order, without the one that the consumer has */
-    struct fiber_group fibers; /* of the fetches and the reclaimer */
+    struct fiber_group fibers; /* of the fetches, the loader and the reclaimer */
     struct signal fetched;
     uint32_t streaming_count; /* of streamed fetches that are running */
     struct io *worker;        /* runs all of those, because they share the decryptor */
@@ -69,6 +79,7 @@ struct fetch {
     struct object_reader *reader;
     uint64_t offset; /* in the object */
     uint32_t extent_index;
+    struct extent extent; /* a copy, because the loader moves the array */
     /* What is read of the block, or of its plaintext if it is framed. It is streamed if the
      * response takes several sends anyway, so that the piece may have parts. */
     struct block_span span;
@@ -107,47 +118,122 @@ void object_reader_free(struct object_reader *reader)
     mem_free(reader);
 }
 
-/* Append the extents of the range from *offset on, at most one page, and advance *offset. */
-static enum err load_page(struct io *io, struct object_reader *reader, uint64_t *offset)
+/* Where the extents that are not loaded begin. */
+static uint64_t missing_offset(const struct object_reader *reader)
 {
-    /* The pages double, because appended parts can be far smaller. */
-    uint64_t usual = (reader->end - *offset) / EXTENT_BYTES_USUAL + 2 + reader->extent_count;
+    if (reader->extent_count == 0)
+        return reader->offset;
+    const struct extent *last = &reader->extents[reader->extent_count - 1];
+    return last->offset + last->bytes;
+}
+
+static bool is_loaded(const struct object_reader *reader)
+{
+    return missing_offset(reader) >= reader->end;
+}
+
+static bool has_extents_ahead(const struct object_reader *reader)
+{
+    return reader->extent_count - reader->extent_index >= EXTENTS_AHEAD;
+}
+
+static bool is_deferring(struct io *io, const struct object_reader *reader)
+{
+    return reader->is_loading && io_now_ns(io) < reader->defer_until_ns;
+}
+
+/* The pages double, because appended parts can be far smaller than usual. */
+static uint32_t page_extents(struct io *io, const struct object_reader *reader)
+{
+    uint64_t count = (reader->end - missing_offset(reader)) / EXTENT_BYTES_USUAL + 2;
+    if (is_deferring(io, reader))
+        count = MIN(count, (uint64_t)2 * EXTENTS_AHEAD);
+    return (uint32_t)MIN(count + reader->extent_count, (uint64_t)EXTENT_PAGE_MAX);
+}
+
+/* Append at most `max` of the extents that are missing. */
+static enum err load_page(struct io *io, struct object_reader *reader, uint32_t max)
+{
+    struct meta_client *meta = reader->context->gateway->options.meta;
+    uint64_t offset = missing_offset(reader);
     AUTO(extent_page) page = NULL;
-    TRY(meta_object_extents(io, reader->context->gateway->options.meta, reader->object, *offset,
-                            (uint32_t)(usual < EXTENT_PAGE_MAX ? usual : EXTENT_PAGE_MAX), &page));
+    bool is_kept = false;
+    TRY(reader->is_loading
+            ? meta_guarded_extents(io, meta, reader->object, offset, max, &page, &is_kept)
+            : meta_object_extents(io, meta, reader->object, offset, max, &page));
+    if (!is_kept)
+        reader->defer_until_ns = 0;
     if (page->count == 0)
         return FAIL(ERR_CORRUPT, "extents end before the object does");
     ARRAY_RESIZE(reader->extents, reader->extent_count + page->count);
-    for (uint32_t i = 0; i < page->count && *offset < reader->end; i++) {
+    for (uint32_t i = 0; i < page->count && offset < reader->end; i++) {
         const struct extent *extent = &page->extents[i];
-        if (*offset < extent->offset || *offset >= extent->offset + extent->bytes)
+        if (offset < extent->offset || offset >= extent->offset + extent->bytes)
             return FAIL(ERR_CORRUPT, "extents have a gap");
         reader->extents[reader->extent_count++] = *extent;
-        *offset = extent->offset + extent->bytes;
+        offset = extent->offset + extent->bytes;
     }
     return OK;
 }
 
-static bool reserve_page(struct object_reader *reader)
+static bool reserve_extents(struct object_reader *reader, uint32_t count)
 {
     _Atomic uint32_t *used = &reader->context->gateway->extra_extents;
-    if (atomic_fetch_add(used, EXTENT_PAGE_MAX) >= EXTRA_EXTENTS_MAX) {
-        atomic_fetch_sub(used, EXTENT_PAGE_MAX);
+    if (atomic_fetch_add(used, count) >= EXTRA_EXTENTS_MAX) {
+        atomic_fetch_sub(used, count);
         return false;
     }
-    reader->extra_count += EXTENT_PAGE_MAX;
+    reader->extra_count += count;
     return true;
 }
 
-/* All that are left of the range, because those of a deleted version cannot be looked up later. If
- * memory for them is used up, the rest is loaded when it is reached. */
+/* All that are left of the range, because those of a deleted version cannot be looked up once the
+ * guard is narrowed; but only the first page while the rest is deferred. If memory for them is used
+ * up, the rest is loaded when it is reached. */
 static enum err load_extents(struct io *io, struct object_reader *reader)
 {
-    uint64_t offset = reader->offset;
-    do {
-        TRY(load_page(io, reader, &offset));
-    } while (offset < reader->end && reserve_page(reader));
-    return OK;
+    uint32_t count = page_extents(io, reader);
+    for (;;) {
+        TRY(load_page(io, reader, count));
+        count = page_extents(io, reader);
+        if (is_loaded(reader) || is_deferring(io, reader) || !reserve_extents(reader, count))
+            return OK;
+    }
+}
+
+static void end_loading(struct object_reader *reader)
+{
+    reader->is_loading = false;
+    read_guard_narrow(reader->guard, reader->extents, reader->extent_count);
+}
+
+/* Keeps ahead of the fetches, and loads all that is left once the response has lasted for a while.
+ * After an error, too, the rest is loaded when it is reached. */
+static void load_deferred(struct io *io, void *argument)
+{
+    struct object_reader *reader = argument;
+    reader->loader = io_self(io);
+    while (!is_loaded(reader) && !reader->is_closing && !io_canceled(io)) {
+        if (is_deferring(io, reader) && has_extents_ahead(reader)) {
+            (void)signal_wait(io, &reader->progress, reader->defer_until_ns); /* look again */
+            continue;
+        }
+        uint32_t count = page_extents(io, reader);
+        if (!reserve_extents(reader, count) || load_page(io, reader, count) != OK)
+            break;
+        signal_wake_all(io, &reader->progress);
+    }
+    reader->loader = NULL;
+    end_loading(reader);
+    signal_wake_all(io, &reader->progress);
+}
+
+static void start_loader(struct io *io, struct object_reader *reader)
+{
+    if (fiber_group_spawn(io, &reader->fibers, load_deferred, reader) == OK)
+        return;
+    reader->defer_until_ns = 0;
+    load_deferred(io, reader);
 }
 
 /* A lifecycle transition may have given the version other blocks, with the same bytes. */
@@ -184,19 +270,18 @@ static enum err load_more_extents(struct io *io, struct object_reader *reader)
     return err;
 }
 
-enum err object_reader_open(struct io *io, struct context *context, const struct object *object,
-                            const struct encryption *encryption, struct range range,
-                            struct read_guard *guard, struct object_reader **out_reader)
+static struct object_reader *reader_new(struct context *context, const struct object *object,
+                                        const struct encryption *encryption, struct range range)
 {
     assert(range.offset + range.bytes <= object->bytes);
-    assert(!guard->narrowed); /* I55 */
-    AUTO(object_reader) reader = mem_new(struct object_reader);
+    struct object_reader *reader = mem_new(struct object_reader);
     reader->context = context;
     reader->object = object;
     reader->window.is_local = !context->gateway->options.is_clustered;
     list_init(&reader->fetches);
     fiber_group_init(&reader->fibers);
     signal_init(&reader->fetched);
+    signal_init(&reader->progress);
     reader->has_chunks = object->encryption.bytes > 0;
     if (reader->has_chunks && encryption != NULL) {
         assert(encryption->has_key);
@@ -205,11 +290,46 @@ enum err object_reader_open(struct io *io, struct context *context, const struct
     reader->offset = range.offset;
     reader->range_bytes = range.bytes;
     reader->end = range.offset + range.bytes;
-    /* Now, so that a version that is gone shows before anything was answered. */
-    if (range.bytes > 0 && object->layout != LAYOUT_INLINE)
+    return reader;
+}
+
+/* At the opening, so that a version that is gone shows before anything was answered. */
+static enum err load_first_extents(struct io *io, struct object_reader *reader,
+                                   struct read_guard *guard)
+{
+    assert(!guard->narrowed); /* I55 */
+    if (reader->range_bytes > 0 && reader->object->layout != LAYOUT_INLINE)
         TRY(load_extents(io, reader));
     reader->guard = guard;
-    read_guard_narrow(guard, reader->extents, reader->extent_count);
+    if (reader->defer_until_ns == 0 || is_loaded(reader))
+        end_loading(reader);
+    return OK;
+}
+
+enum err object_reader_open(struct io *io, struct context *context, const struct object *object,
+                            const struct encryption *encryption, struct range range,
+                            struct read_guard *guard, struct object_reader **out_reader)
+{
+    AUTO(object_reader) reader = reader_new(context, object, encryption, range);
+    TRY(load_first_extents(io, reader, guard));
+    *out_reader = TAKE(reader);
+    return OK;
+}
+
+enum err object_reader_open_response(struct io *io, struct context *context,
+                                     const struct object *object,
+                                     const struct encryption *encryption, struct range range,
+                                     struct object_reader **out_reader)
+{
+    AUTO(object_reader) reader = reader_new(context, object, encryption, range);
+    assert(range.bytes == 0 || !reader->has_chunks || reader->decryptor != NULL);
+    reader->response = context->exchange;
+    /* For a shorter range, bytes_to_read needs all extents. */
+    if (object->layout == LAYOUT_PARTS && range.bytes > TRANSFER_PIECE_BYTES_MAX) {
+        reader->is_loading = true;
+        reader->defer_until_ns = io_now_ns(io) + DEFER_NS_MAX;
+    }
+    TRY(load_first_extents(io, reader, &context->guard));
     *out_reader = TAKE(reader);
     return OK;
 }
@@ -218,12 +338,6 @@ uint32_t object_reader_part_number(const struct object_reader *reader)
 {
     assert(reader->extent_count > 0);
     return reader->extents[0].part_number;
-}
-
-void object_reader_set_response(struct object_reader *reader, struct exchange *exchange)
-{
-    assert(!reader->begun && (!reader->has_chunks || reader->decryptor != NULL));
-    reader->response = exchange;
 }
 
 /* --- one piece --- */
@@ -316,7 +430,7 @@ static enum err fetch_parts(struct io *io, struct object_reader *reader, struct 
         return fetch_inline(reader, fetch);
     if (reader->object->layout == LAYOUT_PACKED)
         return fetch_packed(io, reader, fetch);
-    const struct extent *extent = &reader->extents[fetch->extent_index];
+    const struct extent *extent = &fetch->extent;
     const struct gateway *gateway = reader->context->gateway;
     if (extent->ref.framed && reader->has_chunks) /* I620 */
         return FAIL(ERR_CORRUPT, "encrypted version has a framed block");
@@ -421,7 +535,8 @@ static bool reads_in_lockstep(const struct object_reader *reader)
 /* Choose what to read of the present extent, and advance the reader past it. */
 static void plan_piece(struct object_reader *reader, struct fetch *fetch)
 {
-    const struct extent *extent = &reader->extents[reader->extent_index];
+    fetch->extent = reader->extents[reader->extent_index];
+    const struct extent *extent = &fetch->extent;
     fetch->span = locate(reader, extent, fetch->offset);
     size_t bytes_max = reader->memory.piece_bytes;
     /* The first piece is a whole stripe: what is lost shows before anything was answered. */
@@ -479,6 +594,8 @@ static void start_fetch(struct io *io, struct object_reader *reader)
     else
         reader->offset = reader->end;
     list_push_back(&reader->fetches, &fetch->node);
+    if (reader->loader != NULL && !has_extents_ahead(reader))
+        signal_wake_all(io, &reader->progress);
     look_ahead(io, reader, fetch->extent_index);
     if (!fetch->span.is_streamed ||
         fiber_group_spawn(io, &reader->fibers, fetch_fiber, fetch) != OK)
@@ -551,6 +668,8 @@ static uint32_t wanted_pieces(const struct object_reader *reader)
 static enum err refill_window(struct io *io, struct object_reader *reader)
 {
     struct list *fetches = &reader->fetches;
+    while (list_empty(fetches) && lacks_extent(reader) && reader->loader != NULL)
+        TRY(signal_wait(io, &reader->progress, UINT64_MAX));
     /* Fetches refer to the loaded extents, and rely on the guard that loading replaces. */
     if (list_empty(fetches) && lacks_extent(reader))
         TRY(load_more_extents(io, reader));
@@ -599,7 +718,7 @@ static enum s3_error take_fetch(struct io *io, struct object_reader *reader,
         fetch_run(io, fetch);
     }
     TRY(fetch->error);
-    if (has_own_blocks(reader))
+    if (has_own_blocks(reader) && !reader->is_loading)
         read_guard_narrow(reader->guard, &reader->extents[fetch->extent_index],
                           reader->extent_count - fetch->extent_index);
     list_remove(&reader->fetches, &fetch->node);
@@ -644,6 +763,10 @@ static enum s3_error run_pieces(struct io *io, struct object_reader *reader, obj
  * client that has left run to their end, under its reservation. */
 static void close_window(struct io *io, struct object_reader *reader)
 {
+    reader->is_closing = true;
+    signal_wake_all(io, &reader->progress);
+    if (reader->loader != NULL && io_canceled(io))
+        io_cancel(io, reader->loader);
     if (reader->reclaimer != NULL)
         io_cancel(io, reader->reclaimer);
     LIST_EACH(struct fetch, fetch, &reader->fetches, node)
@@ -671,15 +794,21 @@ static uint64_t bytes_to_read(const struct object_reader *reader)
 enum s3_error object_reader_run(struct io *io, struct object_reader *reader, object_piece_fn *piece,
                                 void *argument)
 {
-    TRY(admit_download(io, reader->context, reader->range_bytes, bytes_to_read(reader),
-                       &reader->memory));
+    if (reader->is_loading) /* first, because the admission may take long */
+        start_loader(io, reader);
+    enum s3_error error = admit_download(io, reader->context, reader->range_bytes,
+                                         bytes_to_read(reader), &reader->memory);
+    if (error != S3_OK) {
+        close_window(io, reader);
+        return error;
+    }
     if (reader->offset < reader->end)
         start_fetch(io, reader);
     bool more = reader->offset < reader->end;
     atomic_fetch_add(&reader->context->gateway->streams, more);
     if (more)
         (void)fiber_group_spawn(io, &reader->fibers, reclaim, reader); /* or it keeps its memory */
-    enum s3_error error = run_pieces(io, reader, piece, argument);
+    error = run_pieces(io, reader, piece, argument);
     close_window(io, reader);
     atomic_fetch_sub(&reader->context->gateway->streams, more);
     memory_reservation_deinit(&reader->memory.reservation);

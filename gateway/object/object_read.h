@@ -25,13 +25,17 @@ struct object_reader;
 enum err object_reader_open(struct io *io, struct context *context, const struct object *object,
                             const struct encryption *encryption, struct range range,
                             struct read_guard *guard, struct object_reader **out_reader);
+/* The same under the context's guard, if the pieces go straight to exchange_send as the whole body
+ * of its response. The reader follows the client's progress, and may withdraw a piece while the
+ * client pauses. It may narrow the guard only when it runs, so run or free it soon. */
+enum err object_reader_open_response(struct io *io, struct context *context,
+                                     const struct object *object,
+                                     const struct encryption *encryption, struct range range,
+                                     struct object_reader **out_reader);
 void object_reader_free(struct object_reader *reader);
 DEFINE_AUTO(object_reader, object_reader_free)
 /* Before it runs, of a reader of blocks: the part number that its first byte is encrypted for. */
 uint32_t object_reader_part_number(const struct object_reader *reader);
-/* Before it runs: the pieces go straight to exchange_send, as the whole body of this response. The
- * reader then follows the client's progress, and may withdraw a piece while the client pauses. */
-void object_reader_set_response(struct object_reader *reader, struct exchange *exchange);
 /* Give every piece of the range to `piece`; once. When it returns nothing is being read any more.
  * S3_SLOW_DOWN: no memory for bodies, or the version was replaced while there was no memory to
  * hold all of its extents;

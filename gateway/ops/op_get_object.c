@@ -3,6 +3,7 @@
 #include "authorize.h"
 #include "bucket_lifecycle.h"
 #include "context_class.h"
+#include "meta/manifest.h"
 #include "multipart.h"
 #include "object_download.h"
 #include "object_find.h"
@@ -109,29 +110,6 @@ static enum s3_error select_range(struct context *context, const struct object *
     return S3_OK;
 }
 
-/* The part numbered `number` of a multipart object, where it starts. ERR_NOT_FOUND. */
-static enum err find_part(struct io *io, struct context *context, const struct object *object,
-                          uint32_t number, struct part *out_part, uint64_t *out_offset)
-{
-    uint64_t offset = 0;
-    uint32_t after = 0;
-    for (;;) {
-        AUTO(part_page) page = NULL;
-        TRY(meta_object_parts(io, context->gateway->options.meta, object, after, META_LIST_MAX,
-                              &page));
-        for (uint32_t i = 0; i < page->count && page->parts[i].number <= number; i++) {
-            *out_part = page->parts[i];
-            *out_offset = offset;
-            if (out_part->number == number)
-                return OK;
-            offset += out_part->bytes;
-        }
-        if (page->count == 0 || !page->truncated || page->parts[page->count - 1].number > number)
-            return FAIL(ERR_NOT_FOUND, "part=%u", number);
-        after = page->parts[page->count - 1].number;
-    }
-}
-
 /* GetObject's partNumber. An object that was put in one request, or is a copy with the MD5 of its
  * data, is its own part 1. */
 static enum err select_part(struct io *io, struct context *context, const struct object *object,
@@ -145,7 +123,7 @@ static enum err select_part(struct io *io, struct context *context, const struct
     }
     struct part part = {0};
     uint64_t offset = 0;
-    TRY(find_part(io, context, object, number, &part, &offset));
+    TRY(meta_object_part_find(io, context->gateway->options.meta, object, number, &part, &offset));
     if (part.bytes > object->bytes || offset > object->bytes - part.bytes)
         return FAIL(ERR_CORRUPT, "parts are longer than the object");
     *out_selection = (struct selection){

@@ -56,6 +56,7 @@ static const struct query_type *const types[] = {
     [24] = &upload_find_query,
     [25] = &part_list_query,
     [26] = &envelope_scan_query,
+    [27] = &part_find_query,
 
     [30] = &identity_find_query,
     [31] = &access_find_query,

@@ -2,6 +2,7 @@
 #include "query_block.h"
 
 #include "base/array.h"
+#include "state_collect.h"
 #include "state_range.h"
 #include "state_references.h"
 
@@ -68,13 +69,27 @@ const struct query_type lease_list_query = {
 static enum err has_jobs_run(struct lane *lane, struct state *state, void *argument)
 {
     struct has_jobs_query *query = argument;
-    return state_has_jobs(lane, state, &query->has_jobs);
+    if (!query->with_positions)
+        return state_has_jobs(lane, state, &query->has_jobs);
+    TRY(state_first_job(lane, state, &query->first));
+    query->has_jobs = query->first != 0;
+    return query->has_jobs ? state_free_position(lane, state, &query->last) : OK;
+}
+
+static void has_jobs_arguments(struct codec *codec, void *argument)
+{
+    struct has_jobs_query *query = argument;
+    codec_last_flag(codec, &query->with_positions);
 }
 
 static void has_jobs_results(struct codec *codec, void *argument)
 {
     struct has_jobs_query *query = argument;
     CODEC_NUMBER(codec, query->has_jobs, 1);
+    if (!query->with_positions || !query->has_jobs)
+        return;
+    codec_number(codec, &query->first, UINT64_MAX);
+    codec_number(codec, &query->last, UINT64_MAX);
 }
 
 static struct meta_read_point *has_jobs_point(const void *argument)
@@ -88,6 +103,7 @@ const struct query_type has_jobs_query = {
     .is_group_local = true,
     .read_point = has_jobs_point,
     .run = has_jobs_run,
+    .arguments = has_jobs_arguments,
     .results = has_jobs_results,
 };
 

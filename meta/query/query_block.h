@@ -43,8 +43,10 @@ extern const struct query_type lease_list_query;
 /* Whether deleted multipart objects or uploads wait for COMMAND_EXPAND. */
 struct has_jobs_query {
     struct meta_read_point *point; /* may be NULL */
+    bool with_positions;           /* FEATURE_GUARDED_MANIFESTS */
 
     bool has_jobs;
+    uint64_t first, last; /* with_positions: of the next job, and one that no job is beyond */
 };
 extern const struct query_type has_jobs_query;
 

@@ -5,6 +5,7 @@
 #include "prefix_locks.h"
 #include "state_rewrap.h"
 #include "state_snapshot.h"
+#include "state_split.h"
 
 /* --- one object --- */
 
@@ -159,27 +160,35 @@ static void walk_manifest(struct codec *codec, struct object *object)
     object->layout = LAYOUT_PARTS;
 }
 
+static void walk_part(struct codec *codec, struct part *part)
+{
+    CODEC_NUMBER(codec, part->number, META_PARTS_MAX);
+    codec_number(codec, &part->id, UINT64_MAX);
+    codec_number(codec, &part->bytes, UINT64_MAX);
+    codec_number(codec, &part->modified_ms, UINT64_MAX);
+    codec_etag(codec, &part->etag);
+    codec_checksum(codec, &part->checksum);
+}
+
 static void walk_part_page(struct codec *codec, struct part_page **page, uint32_t max)
 {
     QUERY_NEW(codec, *page);
     QUERY_ARRAY(codec, (*page)->parts, (*page)->count, max, 16);
-    for (uint32_t i = 0; i < (*page)->count; i++) {
-        struct part *part = &(*page)->parts[i];
-        CODEC_NUMBER(codec, part->number, META_PARTS_MAX);
-        codec_number(codec, &part->id, UINT64_MAX);
-        codec_number(codec, &part->bytes, UINT64_MAX);
-        codec_number(codec, &part->modified_ms, UINT64_MAX);
-        codec_etag(codec, &part->etag);
-        codec_checksum(codec, &part->checksum);
-    }
+    for (uint32_t i = 0; i < (*page)->count; i++)
+        walk_part(codec, &(*page)->parts[i]);
     query_truncated(codec, &(*page)->truncated, (*page)->count, max);
 }
 
 static enum err object_extents_run(struct lane *lane, struct state *state, void *argument)
 {
     struct object_extents_query *query = argument;
-    return state_object_extents(lane, state, &query->object, query->offset, query->max,
-                                &query->page);
+    if (!query->is_guarded)
+        return state_object_extents(lane, state, &query->object, query->offset, query->max,
+                                    &query->page);
+    /* The cleanup after a split runs jobs without waiting for readers. */
+    query->is_kept = !state_bounds(state)->is_cleaning;
+    return state_guarded_extents(lane, state, &query->object, query->offset, query->max,
+                                 &query->page);
 }
 
 static void object_extents_arguments(struct codec *codec, void *argument)
@@ -188,6 +197,7 @@ static void object_extents_arguments(struct codec *codec, void *argument)
     walk_manifest(codec, &query->object);
     codec_number(codec, &query->offset, UINT64_MAX);
     CODEC_NUMBER(codec, query->max, EXTENT_PAGE_MAX);
+    codec_last_flag(codec, &query->is_guarded);
 }
 
 static void object_extents_results(struct codec *codec, void *argument)
@@ -206,6 +216,8 @@ static void object_extents_results(struct codec *codec, void *argument)
         CODEC_NUMBER(codec, extent->part_number, META_PARTS_MAX);
         CODEC_NUMBER(codec, extent->ends_part, 1);
     }
+    if (query->is_guarded)
+        CODEC_NUMBER(codec, query->is_kept, 1);
 }
 
 static void object_extents_release(void *argument)
@@ -258,6 +270,36 @@ const struct query_type object_parts_query = {
     .arguments = object_parts_arguments,
     .results = object_parts_results,
     .release = object_parts_release,
+};
+
+static enum err part_find_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct part_find_query *query = argument;
+    return state_object_part_find(lane, state, &query->object, query->number, &query->part,
+                                  &query->offset);
+}
+
+static void part_find_arguments(struct codec *codec, void *argument)
+{
+    struct part_find_query *query = argument;
+    walk_manifest(codec, &query->object);
+    CODEC_NUMBER(codec, query->number, UINT32_MAX);
+}
+
+static void part_find_results(struct codec *codec, void *argument)
+{
+    struct part_find_query *query = argument;
+    walk_part(codec, &query->part);
+    codec_number(codec, &query->offset, UINT64_MAX);
+}
+
+const struct query_type part_find_query = {
+    .bytes = sizeof(struct part_find_query),
+    .is_scan = true,
+    .is_swept = true,
+    .run = part_find_run,
+    .arguments = part_find_arguments,
+    .results = part_find_results,
 };
 
 /* --- listings --- */

@@ -19,14 +19,16 @@ struct object_find_query {
 };
 extern const struct query_type object_find_query;
 
-/* meta_object_extents, for LAYOUT_PARTS. It is swept, like the next, because the key is not
+/* meta_object_extents, for LAYOUT_PARTS. It is swept, like the next two, because the key is not
  * sent. */
 struct object_extents_query {
     struct object object;
     uint64_t offset;
     uint32_t max;
+    bool is_guarded; /* meta_guarded_extents, with FEATURE_GUARDED_MANIFESTS */
 
     struct extent_page *page;
+    bool is_kept; /* if is_guarded */
 };
 extern const struct query_type object_extents_query;
 
@@ -38,6 +40,16 @@ struct object_parts_query {
     struct part_page *page;
 };
 extern const struct query_type object_parts_query;
+
+/* meta_object_part_find, with FEATURE_GUARDED_MANIFESTS */
+struct part_find_query {
+    struct object object;
+    uint32_t number;
+
+    struct part part;
+    uint64_t offset;
+};
+extern const struct query_type part_find_query;
 
 enum list_subject {
     LIST_OBJECTS = 0,

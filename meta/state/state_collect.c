@@ -1,4 +1,6 @@
 /* Reads for the collector: the free list, and the status of blocks. */
+#include "state_collect.h"
+
 #include "base/array.h"
 #include "read.h"
 #include "state_range.h"
@@ -58,13 +60,23 @@ enum err state_free_position(struct lane *lane, struct state *state, uint64_t *o
     return OK;
 }
 
-enum err state_has_jobs(struct lane *lane, struct state *state, bool *out_has_jobs)
+enum err state_first_job(struct lane *lane, struct state *state, uint64_t *out_position)
 {
     struct row_key prefix = row_key_table(TABLE_JOB);
     AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
     kv_iterator_seek(iterator, row_key_slice(&prefix));
-    *out_has_jobs = kv_iterator_valid(iterator);
+    if (kv_iterator_valid(iterator))
+        return row_key_read_numbers(kv_iterator_key(iterator), TABLE_JOB, 1, out_position);
+    *out_position = 0;
     return kv_iterator_error(iterator);
+}
+
+enum err state_has_jobs(struct lane *lane, struct state *state, bool *out_has_jobs)
+{
+    uint64_t first = 0;
+    TRY(state_first_job(lane, state, &first));
+    *out_has_jobs = first != 0;
+    return OK;
 }
 
 enum err state_refused_span(struct lane *lane, struct state *state, struct kv_snapshot *snapshot,

@@ -507,8 +507,8 @@ static enum err extents_read(struct lane *lane, struct state *state, uint64_t ma
     return kv_iterator_error(iterator);
 }
 
-enum err state_object_extents(struct lane *lane, struct state *state, const struct object *object,
-                              uint64_t offset, uint32_t max, struct extent_page **out_page)
+enum err state_guarded_extents(struct lane *lane, struct state *state, const struct object *object,
+                               uint64_t offset, uint32_t max, struct extent_page **out_page)
 {
     assert(object->layout == LAYOUT_PARTS);
     AUTO(extent_page) page = mem_new(struct extent_page);
@@ -518,13 +518,98 @@ enum err state_object_extents(struct lane *lane, struct state *state, const stru
                                      .encrypted = object->encryption.bytes > 0,
                                      .page = page};
     enum err err = extents_read(lane, state, object->manifest, &builder);
-    if (err == OK || err == ERR_NOT_FOUND)
+    if (err == ERR_NOT_FOUND || (err == OK && page->count == 0))
         TRY(manifest_check(lane, state, object));
     if (err == ERR_NOT_FOUND)
         return FAIL(ERR_CORRUPT, "manifest names a missing part");
     TRY(err);
     *out_page = TAKE(page);
     return OK;
+}
+
+enum err state_object_extents(struct lane *lane, struct state *state, const struct object *object,
+                              uint64_t offset, uint32_t max, struct extent_page **out_page)
+{
+    AUTO(extent_page) page = NULL;
+    TRY(state_guarded_extents(lane, state, object, offset, max, &page));
+    TRY(manifest_check(lane, state, object));
+    *out_page = TAKE(page);
+    return OK;
+}
+
+/* Of the first part of a segment. */
+struct segment_start {
+    uint64_t offset, number;
+};
+
+/* Of the segment under the iterator; zero if there is none. */
+static enum err segment_under(const struct kv_iterator *iterator, struct segment_start *out_start)
+{
+    uint64_t numbers[3] = {0};
+    TRY(kv_iterator_error(iterator));
+    if (kv_iterator_valid(iterator))
+        TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_MANIFEST, 3, numbers));
+    *out_start = (struct segment_start){numbers[1], numbers[2]};
+    return OK;
+}
+
+static enum err seek_offset(struct kv_iterator *iterator, uint64_t manifest, uint64_t offset,
+                            struct segment_start *out_start)
+{
+    struct row_key behind = row_key_3(TABLE_MANIFEST, manifest, offset, UINT64_MAX);
+    kv_iterator_seek_before(iterator, row_key_slice(&behind));
+    return segment_under(iterator, out_start);
+}
+
+/* Move to the last segment that begins at or before the part `number`, or else to the first.
+ * Segments are keyed by offset, which is interpolated: if the parts have one size, that is at most
+ * a step away. No value is decoded on the way. */
+static enum err seek_part(struct kv_iterator *iterator, uint64_t manifest, uint64_t number,
+                          struct segment_start *out_start)
+{
+    struct segment_start start;
+    TRY(seek_offset(iterator, manifest, UINT64_MAX, &start));
+    if (start.number > number) {
+        uint64_t guess = number > 1 ? start.offset / (start.number - 1) * (number - 1) : 0;
+        TRY(seek_offset(iterator, manifest, guess, &start));
+        while (kv_iterator_valid(iterator) && start.number <= number) {
+            kv_iterator_next(iterator);
+            TRY(segment_under(iterator, &start));
+        }
+    }
+    while (start.number > number) {
+        kv_iterator_previous(iterator);
+        TRY(segment_under(iterator, &start));
+    }
+    if (!kv_iterator_valid(iterator)) {
+        struct row_key first = row_key_1(TABLE_MANIFEST, manifest);
+        kv_iterator_seek(iterator, row_key_slice(&first));
+    }
+    return segment_under(iterator, out_start);
+}
+
+enum err state_object_part_find(struct lane *lane, struct state *state, const struct object *object,
+                                uint32_t number, struct part *out_part, uint64_t *out_offset)
+{
+    assert(object->layout == LAYOUT_PARTS);
+    struct row_key prefix = row_key_1(TABLE_MANIFEST, object->manifest);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    struct segment_start start;
+    struct manifest_row segment = {.count = 0};
+    TRY(seek_part(iterator, object->manifest, number, &start));
+    if (kv_iterator_valid(iterator))
+        TRY(manifest_row_decode(kv_iterator_value(iterator), &segment));
+    TRY(manifest_check(lane, state, object));
+    uint64_t offset = start.offset;
+    for (const struct part *part = segment.parts; part < segment.parts + segment.count; part++) {
+        if (part->number == number && is_of_version(part, object_serial(object))) {
+            *out_part = *part;
+            *out_offset = offset;
+            return OK;
+        }
+        offset += part->bytes;
+    }
+    return FAIL(ERR_NOT_FOUND, "part=%u", number);
 }
 
 /* The page gets parts with number > after; *capacity is of its array. */
@@ -548,7 +633,7 @@ enum err state_object_parts(struct lane *lane, struct state *state, const struct
     uint32_t capacity = 0;
     struct row_key prefix = row_key_1(TABLE_MANIFEST, object->manifest);
     AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
-    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    TRY(seek_part(iterator, object->manifest, after + (uint64_t)1, &(struct segment_start){0}));
     for (; kv_iterator_valid(iterator) && !page->truncated; kv_iterator_next(iterator)) {
         struct manifest_row segment;
         TRY(manifest_row_decode(kv_iterator_value(iterator), &segment));

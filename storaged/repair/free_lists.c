@@ -200,7 +200,7 @@ static enum err collect_batch(struct io *io, struct storage *storage, enum free_
     pass->has_more = batch.has_more;
     if (round == FREE_ROUND_FIRST)
         pass->list_count = batch.list_count;
-    if (batch.count > 0)
+    if (batch.count > 0 || batch.has_jobs) /* a job deletes extents that a reader may need (I55) */
         TRY(drop_pinned(io, storage, &batch));
     if (batch.count > 0)
         TRY(punch_batch(io, storage, &batch, &pass->drive_err));

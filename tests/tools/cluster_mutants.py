@@ -675,6 +675,8 @@ MUTANTS = (
     Mutant("offline-drive-is-not-marked", "storaged/repair/free_lists.c",
            "TRY(missed_frees_mark(io, storage, punching.missed, punching.missed_count));", "",
            ("sim_costs", "1", "1", "a_partitioned_drive")),
+    Mutant("job-does-not-wait-for-readers", "storaged/repair/free_lists.c", " || batch.has_jobs)", ")",
+           ("test_object_operations",)),
     Mutant("congestion-makes-a-drive-slow", "storaged/placement/drives_show.c", "return target->congested_ticks > 0;",
            "return false;", ("sim_costs", "1", "1", "a_queue_on_one_link")),
     Mutant("shared-block-is-not-listed", "meta/state/state_block.c", "if (was_own && change_has_feature",

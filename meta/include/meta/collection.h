@@ -69,6 +69,7 @@ struct free_batch {
     uint32_t count;
     uint32_t list_count; /* that were read */
     bool has_more;       /* one of them goes on */
+    bool has_jobs;       /* the parts of deleted versions or uploads have yet to be freed */
 };
 void free_batch_deinit(struct free_batch *batch);
 
@@ -82,8 +83,9 @@ enum free_round {
  * no failure. */
 enum err meta_free_batch_read(struct io *io, struct meta_client *client, struct free_cursor *cursor,
                               bool is_coordinator, enum free_round round, struct free_batch *batch);
-/* Remove the batch's blocks from their lists. The caller has left only those in it whose shards are
- * gone. */
+/* Remove the batch's blocks from their lists, and advance its jobs. The caller has left only those
+ * blocks in it whose shards are gone. If it has jobs, the caller has waited for the read guards
+ * from before it was read to be narrowed (meta/manifest.h). */
 enum err meta_free_batch_done(struct io *io, struct meta_client *client, struct free_cursor *cursor,
                               struct free_batch *batch);
 

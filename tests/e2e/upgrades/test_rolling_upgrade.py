@@ -127,3 +127,17 @@ def test_a_rollback_past_a_completed_upgrade_is_refused_as_a_matter_of_versions(
     assert "different cluster" not in str(refusal.value) and "empty" not in str(refusal.value)
     host.wrapper = []
     host.start().client().put_object(Bucket="kept", Key="key", Body=b"data")
+
+
+def test_many_parts_are_read_while_hosts_of_the_previous_release_answer(new_cluster, noise):
+    cluster = start_previous(new_cluster, release(FLOOR))
+    s3, size, count = cluster.hosts[0].client(), 70_000, 20
+    s3.create_bucket(Bucket="parts")
+    where = {"Bucket": "parts", "Key": "log"}
+    for at in range(0, size * count, size):
+        s3.put_object(**where, Body=noise[at : at + size], WriteOffsetBytes=at)
+    for upgraded in cluster.hosts:
+        switch(upgraded, [])
+        for s3 in (host.client() for host in cluster.hosts):
+            assert s3.get_object(**where, Range="bytes=5-")["Body"].read() == noise[5 : size * count]
+            assert s3.get_object(**where, PartNumber=3)["Body"].read() == noise[2 * size : 3 * size]

@@ -47,7 +47,7 @@ target_sources(gateway_service PRIVATE probes.c)
 foreach(function meta_bucket_lookup meta_version_find_since meta_object_extents meta_object_put
         meta_intent_drop block_writer_open block_writer_append block_writer_finish block_read
         block_read_parts storage_demand_begin storage_demand_end read_guard_begin read_guard_end
-        meta_block_stage meta_intent_renew block_read_joined)
+        meta_block_stage meta_intent_renew block_read_joined meta_guarded_extents)
     target_link_options(gateway_service INTERFACE LINKER:--wrap=${function})
 endforeach()
 foreach(name access_caches bucket_operations listing_operations multipart_operations

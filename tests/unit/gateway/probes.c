@@ -4,6 +4,7 @@
 #include "meta/bucket_lookup.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
+#include "meta/manifest.h"
 #include "storaged/block_parts.h"
 
 #include <setjmp.h>
@@ -23,6 +24,8 @@ struct fault {
     uint32_t skip;
     uint32_t times;
     enum err err;
+    fiber_fn *fn; /* may be NULL */
+    void *argument;
 };
 
 /* Global, because a wrapper has no context argument. */
@@ -37,6 +40,7 @@ static struct probes {
     uint32_t intents_dropped;
     size_t body_bytes_max;
     int32_t flip_at;
+    bool is_manifest_kept; /* by a guard that is not narrowed, which then stands for the pins */
 } probes;
 
 void probes_begin(struct gateway *gateway, uint64_t bucket_id)
@@ -54,6 +58,11 @@ void probes_end(void)
 void probes_fail(enum service_call call, uint32_t skip, uint32_t times, enum err err)
 {
     probes.faults[call] = (struct fault){.skip = skip, .times = times, .err = err};
+}
+
+void probes_interpose(enum service_call call, uint32_t skip, fiber_fn *fn, void *argument)
+{
+    probes.faults[call] = (struct fault){.skip = skip, .times = 1, .fn = fn, .argument = argument};
 }
 
 size_t probes_body_bytes_max(void)
@@ -88,6 +97,8 @@ static enum err inject(struct io *io, enum service_call call)
         return OK;
     }
     fault->times--;
+    if (fault->fn != NULL)
+        fault->fn(io, fault->argument);
     return fault->err;
 }
 
@@ -122,6 +133,17 @@ enum err __wrap_meta_object_extents(struct io *io, struct meta_client *client,
 {
     TRY(inject(io, CALL_OBJECT_EXTENTS));
     return __real_meta_object_extents(io, client, object, offset, max, out_page);
+}
+
+WRAP(meta_guarded_extents);
+enum err __wrap_meta_guarded_extents(struct io *io, struct meta_client *client,
+                                     const struct object *object, uint64_t offset, uint32_t max,
+                                     struct extent_page **out_page, bool *out_is_kept)
+{
+    TRY(inject(io, CALL_OBJECT_EXTENTS));
+    TRY(__real_meta_guarded_extents(io, client, object, offset, max, out_page, out_is_kept));
+    probes.is_manifest_kept |= *out_is_kept;
+    return OK;
 }
 
 WRAP(meta_object_put);
@@ -201,6 +223,8 @@ enum err __wrap_block_writer_finish(struct io *io, struct block_writer *writer,
 static bool is_pinned(struct block_id id)
 {
     for (uint32_t i = 0; i < probes.guard_count; i++) {
+        if (probes.is_manifest_kept && !probes.guards[i]->narrowed)
+            return true;
         for (uint32_t j = 0; j < probes.guards[i]->extent_count; j++) {
             if (block_id_equal(probes.guards[i]->extents[j].ref.id, id))
                 return true;

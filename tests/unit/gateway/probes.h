@@ -21,6 +21,8 @@ enum service_call {
 };
 /* The next `times` calls after `skip` good ones return `err`. */
 void probes_fail(enum service_call call, uint32_t skip, uint32_t times, enum err err);
+/* The caller of the next call after `skip` runs `fn` first. */
+void probes_interpose(enum service_call call, uint32_t skip, fiber_fn *fn, void *argument);
 /* Short reads return a wrong byte at this offset of each block, which counts from the end if it is
  * negative. 0: none. */
 void probes_flip_read(int32_t at);

@@ -158,6 +158,11 @@ void service_advance_clock(struct service *service, uint32_t ms)
     sim_set_clock_offset(service->machine, service->clock_offset_ms);
 }
 
+uint64_t service_row_reads(const struct service *service)
+{
+    return kv_memory_totals(service->stores).reads;
+}
+
 uint64_t service_bucket_id(const struct service *service)
 {
     return service->bucket_id;
@@ -320,6 +325,7 @@ static void encode_body(struct running *run, struct s3_chunk_signing *signing)
     run->memory->client_gone = call->client_leaves && body.bytes == 0;
     run->memory->read_bytes_max = call->read_bytes_max;
     run->memory->read_delay_ns = call->read_delay_ns;
+    run->memory->send_delay_ns = call->send_delay_ns;
 }
 
 static void serve(struct io *io, void *argument)

@@ -30,6 +30,8 @@ struct gateway *service_gateway(struct service *service);
 struct meta_client *service_meta(struct service *service);
 /* Step the wall clock, which is far cheaper than simulating an idle node for so long. */
 void service_advance_clock(struct service *service, uint32_t ms);
+/* Gets, seeks and steps in the metadata's store so far. */
+uint64_t service_row_reads(const struct service *service);
 /* Of "bucket". */
 uint64_t service_bucket_id(const struct service *service);
 /* Run `fn` to its end on a fiber of the node. */
@@ -71,6 +73,7 @@ struct call {
     size_t flip_at;        /* 1 + offset of a byte of the encoded body to damage, 0 = none */
     size_t read_bytes_max; /* a read of the body */
     uint64_t read_delay_ns;
+    uint64_t send_delay_ns; /* for each piece of the answer */
     uint32_t start_delay_ms;
     const char *peer;   /* or NULL */
     bool client_leaves; /* in the middle of the body; without one, before the answer */

@@ -1,5 +1,6 @@
 /* GET, HEAD, PUT, DELETE, COPY of objects: ranges, parts, conditions, and what happens when a
  * service below fails at any point. */
+#include "meta/collection.h"
 #include "object_writer.h"
 #include "service.h"
 
@@ -226,8 +227,7 @@ static void a_part_number_gives_that_part(void **state)
     }
 }
 
-/* The extents of a deleted version cannot be looked up, so none may be needed after the first byte.
- * This object has two pages of them. */
+/* A short range loads all its extents before the first byte. This one has two pages of them. */
 static void an_object_replaced_between_pages_of_extents_is_not_cut_short(void **state)
 {
     (void)state;
@@ -238,6 +238,140 @@ static void an_object_replaced_between_pages_of_extents_is_not_cut_short(void **
     service_exchange(service, &(struct call){.method = "GET", .target = "/bucket/many"}, &memory);
     assert_int_equal(memory.answer_bytes, 1000000);
     assert_memory_equal(memory.answer.data, pattern, 1000000);
+    memory_exchange_deinit(&memory);
+}
+
+/* Every part shares the blocks of "source". */
+static void put_shared_parts(struct service *service, const char *key, uint32_t part_count)
+{
+    char target[4096];
+    char upload[2048];
+    snprintf(target, sizeof target, "/bucket/%s?uploads", key);
+    AUTO_VALUE(answer) created = service_expect(service, 200, "POST", target, "");
+    answer_element(&created, "UploadId", upload);
+    struct call call = {
+        .method = "PUT", .target = target, .headers = {"x-amz-copy-source", "/bucket/source"}};
+    for (uint32_t number = 1; number <= part_count; number++) {
+        snprintf(target, sizeof target, "/bucket/%s?partNumber=%u&uploadId=%s", key, number,
+                 upload);
+        assert_int_equal(service_status(service, &call), 200);
+    }
+    service_run(service, complete_upload, service);
+}
+
+static uint64_t row_reads_of(struct service *service, const struct call *call)
+{
+    uint64_t before = service_row_reads(service);
+    assert_int_equal(service_status(service, call), 206);
+    return service_row_reads(service) - before;
+}
+
+static void a_part_or_an_abandoned_range_costs_the_same_with_20_times_the_parts(void **state)
+{
+    (void)state;
+    static const uint32_t part_counts[] = {30, 600};
+    AUTO(service) service = service_new();
+    put(service, "/bucket/source", 5 * MIB);
+    uint64_t reads[2][3];
+    for (size_t i = 0; i < 2; i++) {
+        char last[64];
+        snprintf(last, sizeof last, "/bucket/many?partNumber=%u", part_counts[i]);
+        put_shared_parts(service, "many", part_counts[i]);
+        const struct call calls[] = {
+            {.method = "HEAD", .target = last},
+            {.method = "GET", .target = last, .client_leaves = true},
+            {.method = "GET",
+             .target = "/bucket/many",
+             .headers = {"range", "bytes=4096-"},
+             .client_leaves = true},
+        };
+        for (size_t j = 0; j < 3; j++)
+            reads[i][j] = row_reads_of(service, &calls[j]);
+    }
+    for (size_t j = 0; j < 3; j++) {
+        assert_in_range(reads[1][j], 1, reads[0][j] * 3 / 2);
+    }
+}
+
+struct collection {
+    struct service *service;
+    uint32_t block_count; /* that only a job keeps */
+};
+
+static void count_block(void *context, struct block_id block)
+{
+    (void)block;
+    ((struct collection *)context)->block_count++;
+}
+
+static void let_the_collector_work(struct io *io, void *argument)
+{
+    struct collection *collection = argument;
+    assert_int_equal(io_sleep_ms(io, 5000), OK);
+    collection->block_count = 0;
+    assert_int_equal(meta_temporary_blocks_visit(io, service_meta(collection->service), count_block,
+                                                 collection, &(bool){false}),
+                     OK);
+}
+
+static void delete_and_wait(struct io *io, void *argument)
+{
+    struct collection *collection = argument;
+    assert_int_equal(meta_object_delete(io, service_meta(collection->service),
+                                        service_bucket_id(collection->service),
+                                        SLICE_LITERAL("many"), &(struct write_conditions){0},
+                                        &(bool){false}),
+                     OK);
+    let_the_collector_work(io, collection);
+}
+
+/* I55. The parts wait for a download that lacks extents, but not for a slow client. */
+static void a_download_survives_a_deletion_whether_or_not_it_knows_its_extents(void **state)
+{
+    (void)state;
+    enum { PARTS = 60, PART_BYTES = 20000, BYTES = PARTS * PART_BYTES };
+    static const struct {
+        enum service_call call; /* before which the object is deleted */
+        uint32_t skip;
+        uint64_t send_delay_ms;
+        uint32_t kept_count;
+    } cases[] = {
+        {CALL_OBJECT_EXTENTS, 0, 0, PARTS}, {CALL_OBJECT_EXTENTS, 1, 0, PARTS},
+        {CALL_OBJECT_EXTENTS, 3, 0, PARTS}, {CALL_BLOCK_READ, 0, 0, 0},
+        {CALL_BLOCK_READ, 3, 200, 0},
+    };
+    uint32_t part_bytes[PARTS];
+    for (size_t i = 0; i < PARTS; i++)
+        part_bytes[i] = PART_BYTES;
+    AUTO(service) service = service_new();
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct collection collection = {.service = service, .block_count = UINT32_MAX};
+        struct call call = {.method = "GET",
+                            .target = "/bucket/many",
+                            .send_delay_ns = cases[i].send_delay_ms * IO_NS_PER_MS};
+        struct memory_exchange memory;
+        put_multipart(service, "many", part_bytes, PARTS);
+        probes_interpose(cases[i].call, cases[i].skip, delete_and_wait, &collection);
+        service_exchange(service, &call, &memory);
+        assert_int_equal(memory.answer_bytes, BYTES);
+        assert_memory_equal(memory.answer.data, pattern, BYTES);
+        memory_exchange_deinit(&memory);
+        assert_int_equal(collection.block_count, cases[i].kept_count);
+        service_run(service, let_the_collector_work, &collection);
+        assert_int_equal(collection.block_count, 0);
+    }
+}
+
+static void a_download_goes_on_if_its_deferred_extents_fail_to_load(void **state)
+{
+    (void)state;
+    AUTO(service) service = service_new();
+    put_multipart(service, "many", (const uint32_t[]){300000, 300000, 300000, 400000}, 4);
+    probes_fail(CALL_OBJECT_EXTENTS, 1, 1, ERR_TIMEOUT);
+    struct memory_exchange memory;
+    service_exchange(service, &(struct call){.method = "GET", .target = "/bucket/many"}, &memory);
+    assert_int_equal(memory.answer_bytes, 1300000);
+    assert_memory_equal(memory.answer.data, pattern, 1300000);
     memory_exchange_deinit(&memory);
 }
 
@@ -895,6 +1029,9 @@ int main(void)
     service_fill_pattern(pattern, sizeof pattern);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_object_replaced_between_pages_of_extents_is_not_cut_short),
+        cmocka_unit_test(a_part_or_an_abandoned_range_costs_the_same_with_20_times_the_parts),
+        cmocka_unit_test(a_download_survives_a_deletion_whether_or_not_it_knows_its_extents),
+        cmocka_unit_test(a_download_goes_on_if_its_deferred_extents_fail_to_load),
         cmocka_unit_test(a_range_gives_its_bytes),
         cmocka_unit_test(a_part_number_gives_that_part),
         cmocka_unit_test(reads_answer_as_documented),

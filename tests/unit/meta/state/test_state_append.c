@@ -1,5 +1,6 @@
 /* Appends (meta/append.h, I202). */
 #include "meta/append.h"
+#include "meta/manifest.h"
 #include "object_fixture.h"
 
 enum { ADDED_BYTES = 100 };
@@ -45,6 +46,14 @@ static uint32_t check_contents(const struct object *object)
         offset += extents->extents[i].bytes;
     }
     assert_int_equal(offset, object->bytes);
+    if (parts->count == 0)
+        return 0;
+    struct part part;
+    uint32_t last = parts->parts[parts->count - 1].number;
+    EXPECT_OK(meta_object_part_find(NULL, the.client, object, last, &part, &offset));
+    assert_int_equal(offset + part.bytes, object->bytes);
+    assert_int_equal(meta_object_part_find(NULL, the.client, object, last + 1, &part, &offset),
+                     ERR_NOT_FOUND); /* even if it has been appended since */
     return parts->count;
 }
 

@@ -1,7 +1,10 @@
 /* Multipart uploads, from none to 10 000 parts. */
+#include "base/compare.h"
 #include "fixture.h"
+#include "free_list_calls.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
+#include "meta/manifest.h"
 
 FIXTURE_SERVER
 
@@ -200,6 +203,141 @@ static void deleting_a_bucket_frees_its_uploads(void **unused)
     world_deinit(&world);
 }
 
+/* --- a little of many parts --- */
+
+struct shape {
+    uint32_t count, first_number, number_step;
+    uint32_t large_from, large_to; /* the parts with these indexes have 1,000 times the bytes */
+};
+
+static struct part part_of(const struct shape *shape, uint32_t index)
+{
+    return (struct part){.number = shape->first_number + index * shape->number_step,
+                         .bytes =
+                             index >= shape->large_from && index < shape->large_to ? 10000 : 10};
+}
+
+static struct object *put_shape(struct world *world, const struct shape *shape)
+{
+    uint64_t upload = create(world);
+    AUTO_FREE struct part *parts = mem_alloc_array(shape->count, sizeof *parts);
+    for (uint32_t i = 0; i < shape->count; i++) {
+        parts[i] = part_of(shape, i);
+        struct block_ref ref = block_next(world, (uint32_t)parts[i].bytes);
+        assert_int_equal(put_part(world, upload, parts[i].number, &ref, &parts[i].id), OK);
+    }
+    assert_int_equal(complete(world, upload, parts, shape->count), OK);
+    return find(world, KEY);
+}
+
+/* Finds and lists the parts at the borders of segments. Returns the most reads that one took. */
+static uint64_t check_shape(struct world *world, const struct object *object,
+                            const struct shape *shape)
+{
+    uint64_t reads_max = 0;
+    uint64_t expected_offset = 0;
+    for (uint32_t i = 0; i < shape->count; expected_offset += part_of(shape, i++).bytes) {
+        if ((i + 1) % MANIFEST_SEGMENT_PARTS > 2 && i + 1 < shape->count)
+            continue;
+        uint32_t number = part_of(shape, i).number;
+        struct part part;
+        uint64_t offset = 0;
+        AUTO(part_page) page = NULL;
+        uint64_t before = kv_memory_totals(world->server->world).reads;
+        assert_int_equal(meta_object_part_find(NULL, world->client, object, number, &part, &offset),
+                         OK);
+        assert_int_equal(meta_object_parts(NULL, world->client, object, number - 1, 1, &page), OK);
+        reads_max = MAX(reads_max, kv_memory_totals(world->server->world).reads - before);
+        assert_int_equal(offset, expected_offset);
+        assert_int_equal(part.number, number);
+        assert_int_equal(part.bytes, part_of(shape, i).bytes);
+        assert_int_equal(page->parts[0].id, part.id);
+        assert_int_equal(page->truncated, i + 1 < shape->count);
+        if (shape->number_step > 1 || i + 1 == shape->count)
+            assert_int_equal(
+                meta_object_part_find(NULL, world->client, object, number + 1, &part, &offset),
+                ERR_NOT_FOUND);
+    }
+    return reads_max;
+}
+
+static void a_part_is_found_whatever_the_sizes_and_numbers(void **unused)
+{
+    (void)unused;
+    static const struct shape shapes[] = {
+        {1, 7, 1, 0, 0}, {520, 500, 3, 0, 100}, {520, 1, 2, 300, 400}, {385, 1, 1, 384, 385}};
+    for (uint32_t level = FEATURE_LEVEL_14; level <= FEATURE_LEVEL_15; level++) {
+        for (size_t i = 0; i < sizeof shapes / sizeof shapes[0]; i++) {
+            struct world world;
+            struct part part;
+            uint64_t offset = 0;
+            world_init_at(&world, level);
+            AUTO(object) object = put_shape(&world, &shapes[i]);
+            (void)check_shape(&world, object, &shapes[i]); /* the cost depends on the shape */
+            assert_int_equal(meta_object_part_find(NULL, world.client, object,
+                                                   shapes[i].first_number - 1, &part, &offset),
+                             ERR_NOT_FOUND);
+            remove_key(&world, KEY);
+            assert_int_equal(meta_object_part_find(NULL, world.client, object,
+                                                   shapes[i].first_number, &part, &offset),
+                             ERR_STALE);
+            world_deinit(&world);
+        }
+    }
+}
+
+static void a_part_costs_the_same_among_20_times_as_many(void **unused)
+{
+    (void)unused;
+    uint64_t reads[2];
+    for (size_t i = 0; i < 2; i++) {
+        struct world world;
+        struct shape shape = {.count = i == 0 ? 250 : 5000, .first_number = 1, .number_step = 1};
+        world_init(&world);
+        AUTO(object) object = put_shape(&world, &shape);
+        reads[i] = check_shape(&world, object, &shape);
+        world_deinit(&world);
+    }
+    assert_in_range(reads[1], 1, reads[0] * 3 / 2);
+}
+
+static enum err guarded_extents(struct world *world, const struct object *object, bool *out_is_kept)
+{
+    AUTO(extent_page) page = NULL;
+    TRY(meta_guarded_extents(NULL, world->client, object, 0, 5, &page, out_is_kept));
+    assert_int_equal(page->count, 3);
+    return OK;
+}
+
+/* I55: the collector has waited only for the readers from before it read the list. */
+static void the_parts_of_a_deleted_version_remain_until_its_job_was_found(void **unused)
+{
+    (void)unused;
+    static const struct shape shape = {.count = 3, .first_number = 1, .number_step = 1};
+    struct world world;
+    world_init(&world);
+    AUTO(object) first = put_shape(&world, &shape);
+    AUTO(object) second = put_shape(&world, &shape);
+    AUTO(free_page) page = NULL;
+    uint64_t last_job = 0;
+    bool is_kept = false;
+    assert_int_equal(
+        free_list_read(NULL, world.client, META_ROOT_GROUP, false, 0, 10, &page, &last_job), OK);
+    assert_int_equal(guarded_extents(&world, first, &is_kept), OK);
+    remove_key(&world, KEY);
+    assert_int_equal(jobs_advance(NULL, world.client, META_ROOT_GROUP, last_job, 16), OK);
+    assert_int_equal(guarded_extents(&world, first, &is_kept), ERR_STALE);
+    assert_int_equal(guarded_extents(&world, second, &is_kept), OK);
+    assert_true(is_kept);
+    world_deinit(&world);
+
+    world_init_at(&world, FEATURE_LEVEL_14); /* the collector may be of the previous release */
+    AUTO(object) third = put_shape(&world, &shape);
+    assert_int_equal(guarded_extents(&world, third, &is_kept), OK);
+    assert_false(is_kept);
+    world_deinit(&world);
+}
+
 /* --- 10 000 parts --- */
 
 static void check_extents(struct world *world, const struct object *object,
@@ -351,6 +489,9 @@ int main(void)
         cmocka_unit_test(parts_and_uploads_are_listed),
         cmocka_unit_test(an_encrypted_upload_counts_plaintext_and_takes_only_encrypted_parts),
         cmocka_unit_test(deleting_a_bucket_frees_its_uploads),
+        cmocka_unit_test(a_part_is_found_whatever_the_sizes_and_numbers),
+        cmocka_unit_test(a_part_costs_the_same_among_20_times_as_many),
+        cmocka_unit_test(the_parts_of_a_deleted_version_remain_until_its_job_was_found),
         cmocka_unit_test(ten_thousand_parts_are_completed_copied_and_freed_in_bounded_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

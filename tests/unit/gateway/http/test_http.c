@@ -504,10 +504,11 @@ static bool receive_more(struct client *client)
     uint8_t *rest = client->data + client->bytes;
     size_t room = ANSWER_BYTES_MAX - client->bytes;
     ssize_t count = 0;
-    do {
+    do { /* GnuTLS also says "again" after a session ticket, without a timeout of the socket */
+        errno = 0;
         count = client->tls != NULL ? gnutls_record_recv(client->tls, rest, room)
                                     : recv(client->fd, rest, room, 0);
-    } while (interrupted(client, count));
+    } while (interrupted(client, count) || (count == GNUTLS_E_AGAIN && errno != EAGAIN));
     if (client->tls != NULL ? count == GNUTLS_E_AGAIN : count < 0 && errno == EAGAIN)
         fail_msg("the server neither sends nor closes");
     if (count <= 0) {

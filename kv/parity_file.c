@@ -22,7 +22,8 @@ enum {
     VERSION = 1,
     VERSION_AT = 8,
     COVERED_AT = 12,
-    CRCS_AT = 20,
+    IDENTITY_AT = 20,
+    CRCS_AT = 24,
     CRC_BYTES = 4,
 };
 static const char magic[VERSION_AT] = {'S', 'H', 'A', 'L', 'E', 'P', 'A', 'R'};
@@ -95,12 +96,25 @@ static bool write_all(int file, struct slice data)
     return true;
 }
 
-bool parity_writer_save(const struct parity_writer *writer, const char *temporary, const char *path)
+static bool sync_directory(const char *path)
 {
+    int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0)
+        return false;
+    bool is_synced = fsync(directory) == 0;
+    (void)close(directory); /* the sync has reported any error */
+    return is_synced;
+}
+
+bool parity_writer_save(const struct parity_writer *writer, const char *identity,
+                        const char *directory, const char *path)
+{
+    AUTO_STRING temporary = mem_format("%s/new.parity", directory);
     AUTO_VALUE(bytes) head = {.max = SIZE_MAX / 2};
     bytes_append(&head, slice_of(magic, sizeof magic));
     encode_u32(&head, VERSION);
     encode_u64(&head, writer->bytes);
+    encode_u32(&head, crc32c_update(0, slice_of_text(identity)));
     bytes_append(&head, bytes_slice(&writer->crcs));
     encode_u32(&head, crc32c_update(0, bytes_slice(&head)));
     int file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -110,7 +124,7 @@ bool parity_writer_save(const struct parity_writer *writer, const char *temporar
                       write_all(file, bytes_slice(&writer->stripes)) && fdatasync(file) == 0;
     (void)close(file); /* the sync has reported any error */
     if (is_written && rename(temporary, path) == 0)
-        return true;
+        return sync_directory(directory);
     (void)unlink(temporary); /* or the next start does */
     return false;
 }
@@ -166,6 +180,11 @@ void parity_reader_close(struct parity_reader *reader)
     mem_free(reader->path);
     mem_free(reader->head);
     mem_free(reader);
+}
+
+bool parity_reader_has_identity(const struct parity_reader *reader, const char *identity)
+{
+    return load_u32(reader->head + IDENTITY_AT) == crc32c_update(0, slice_of_text(identity));
 }
 
 uint64_t parity_reader_bytes(const struct parity_reader *reader)

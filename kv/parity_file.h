@@ -16,9 +16,10 @@ void parity_writer_free(struct parity_writer *writer);
 /* The next bytes of the file. */
 void parity_writer_append(struct parity_writer *writer, const char *data, size_t bytes);
 uint64_t parity_writer_bytes(const struct parity_writer *writer);
-/* Write and sync `temporary`, and rename it to `path`. False: `path` is as it was. */
-bool parity_writer_save(const struct parity_writer *writer, const char *temporary,
-                        const char *path);
+/* Replace `path`, which is in `directory`, atomically and durably.
+ * identity  of the store that the file belongs to */
+bool parity_writer_save(const struct parity_writer *writer, const char *identity,
+                        const char *directory, const char *path);
 
 /* --- reading; from any threads --- */
 
@@ -28,6 +29,7 @@ struct parity_reader;
 /* NULL: the parity file is missing or damaged, or describes more than `file_bytes`. */
 struct parity_reader *parity_reader_open(const char *path, uint64_t file_bytes);
 void parity_reader_close(struct parity_reader *reader);
+bool parity_reader_has_identity(const struct parity_reader *reader, const char *identity);
 /* Of the prefix that it describes. */
 uint64_t parity_reader_bytes(const struct parity_reader *reader);
 /* Of the sector at `offset` within that prefix. */

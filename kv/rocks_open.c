@@ -260,8 +260,10 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     char *message = NULL;
     if (!wanted->discard)
         TRY(check_directory(rocks->path, wanted->create));
+    if (!rocks_parity_prepare(rocks->parity, wanted->has_parity, !wanted->compacts_in_steps))
+        return FAIL(err_of_errno(errno), "cannot delete outdated parity files path=%s errno=%d",
+                    rocks->path, errno);
     TRY(options_new(rocks->cache, wanted, &options));
-    rocks_parity_prepare(rocks->parity, wanted->has_parity, !wanted->compacts_in_steps);
     rocks_files_attach(rocks->files, options);
     if (rocks->is_read_only)
         return open_read_only(rocks, options);

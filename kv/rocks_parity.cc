@@ -2,8 +2,9 @@
  *
  * A repair overwrites a sector, so a parity file must never describe an earlier file of its name.
  * This file system deletes it before it creates or deletes that file. Releases that know no parity
- * do not, but each of their starts begins a new manifest: if the current manifest has no parity
- * file, all are deleted. */
+ * do not. But each of their starts begins a new manifest, and a store that they discard and create
+ * again, with the same file names, has a new identity. So all parity files are deleted unless the
+ * current manifest has one that was made under the current identity. */
 #include "rocks_parity.h"
 
 #include <algorithm>
@@ -36,7 +37,6 @@ using std::string;
 constexpr uint64_t STEP_BYTES = 64 << 20;
 constexpr size_t PIECE_BYTES = 256 << 10;
 constexpr std::string_view SUFFIX = ".parity";
-constexpr const char *TEMPORARY = "new.parity";
 
 struct rocks_parity {
     string directory;
@@ -90,6 +90,15 @@ static bool list_names(const rocks_parity &parity, std::set<string> *out_names)
     IOStatus status = FileSystem::Default()->GetChildren(parity.directory, {}, &names, nullptr);
     out_names->insert(names.begin(), names.end());
     return status.ok();
+}
+
+/* A checkpoint has no identity until it is opened. */
+static string identity_of(const string &directory)
+{
+    string text;
+    rocksdb::ReadFileToString(FileSystem::Default().get(), directory + "/IDENTITY", &text)
+        .PermitUncheckedError(); /* the parity is then made again */
+    return text;
 }
 
 /* --- reading --- */
@@ -231,8 +240,9 @@ struct sequential_file final : FSSequentialFile {
 /* With `parity.names` held. The file may be in a checkpoint. */
 static bool save(const parity_writer *writer, const string &path)
 {
-    const string temporary = path.substr(0, path.rfind('/') + 1) + TEMPORARY;
-    return parity_writer_save(writer, temporary.c_str(), parity_path(path).c_str());
+    const string directory = path.substr(0, path.rfind('/'));
+    return parity_writer_save(writer, identity_of(directory).c_str(), directory.c_str(),
+                              parity_path(path).c_str());
 }
 
 struct summing_file final : rocksdb::FSWritableFileOwnerWrapper {
@@ -306,7 +316,7 @@ struct parity_file_system final : rocksdb::FileSystemWrapper {
         } else if (name_of(path) == "CURRENT" && !parity.current.empty()) {
             file->text = parity.current;
         } else if (name_of(path) == "IDENTITY") {
-            /* Nothing depends on it, and RocksDB replaces an empty one. */
+            /* No data depends on it, and RocksDB replaces an empty one. */
             rocksdb::ReadFileToString(target(), path, &file->text).PermitUncheckedError();
         } else {
             return target()->NewSequentialFile(path, options, out_file, debug);
@@ -405,25 +415,36 @@ static string find_manifest(rocks_parity &parity, const std::set<string> &names)
     return manifests[0];
 }
 
-void rocks_parity_prepare(rocks_parity *parity, bool is_wanted, bool keeps)
+static bool has_current_parity(const rocks_parity &parity, const string &manifest)
+{
+    uint64_t file_bytes = 0;
+    const reader_pointer reader = open_reader(parity.directory + "/" + manifest, &file_bytes);
+    return reader != nullptr &&
+           parity_reader_has_identity(reader.get(), identity_of(parity.directory).c_str());
+}
+
+bool rocks_parity_prepare(rocks_parity *parity, bool is_wanted, bool keeps)
 {
     std::set<string> names;
     parity->current.clear();
-    bool is_clean = list_names(*parity, &names) || access(parity->directory.c_str(), F_OK) != 0;
+    if (!list_names(*parity, &names) && errno != ENOENT && !parity->is_read_only)
+        return false;
     const string manifest = find_manifest(*parity, names);
-    const bool is_current = !manifest.empty() && names.contains(parity_path(manifest));
+    const bool is_current = !manifest.empty() && has_current_parity(*parity, manifest);
     for (const string &name : names) {
         if (needs_parity(name) && !(is_current && names.contains(parity_path(name))))
             parity->has_gaps = true;
         if (!name.ends_with(SUFFIX) || parity->is_read_only ||
             (is_current && names.contains(name.substr(0, name.size() - SUFFIX.size()))))
             continue;
-        is_clean &= delete_parity(parity->directory + "/" + name);
+        if (!delete_parity(parity->directory + "/" + name))
+            return false;
     }
-    parity->is_trusted = is_current || (is_wanted && is_clean && !parity->is_read_only);
+    parity->is_trusted = is_current || (is_wanted && !parity->is_read_only);
     parity->is_used = parity->is_trusted && !parity->is_read_only;
     parity->keeps = keeps && parity->is_used;
     parity->is_cleared = false;
+    return true;
 }
 
 /* --- steps --- */

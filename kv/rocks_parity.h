@@ -20,8 +20,9 @@ struct rocks_parity *rocks_parity_new(const char *directory, bool is_read_only);
 void rocks_parity_free(struct rocks_parity *parity);
 /* Before the store is opened: delete the parity files that could be out of date.
  * is_wanted  kv_options.has_parity
- * keeps      as for kv_parity_step, until that is called */
-void rocks_parity_prepare(struct rocks_parity *parity, bool is_wanted, bool keeps);
+ * keeps      as for kv_parity_step, until that is called
+ * False, with errno set: some may remain, so the store must stay closed. */
+bool rocks_parity_prepare(struct rocks_parity *parity, bool is_wanted, bool keeps);
 /* These three are as in kv/parity.h. False from a step: ERR_BUSY. */
 bool rocks_parity_is_due(const struct rocks_parity *parity, bool keeps);
 bool rocks_parity_step(struct rocks_parity *parity, bool keeps);

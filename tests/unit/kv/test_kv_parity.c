@@ -3,10 +3,14 @@
 #include "fixture.h"
 #include "kv/parity.h"
 #include "kv/read_only.h"
+#include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 
 FIXTURE_LANE
 
@@ -225,6 +229,83 @@ static void parity_without_that_of_the_manifest_is_not_used(void **state)
     directory_remove(directory);
 }
 
+/* A release that knows no parity has discarded the store, and made one with the same file names. */
+static void parity_of_an_earlier_store_is_not_used(void **state)
+{
+    (void)state;
+    char *earlier = directory_new();
+    struct kv *kv = open_store(earlier, &with_parity);
+    put_text(kv, "deleted", "row");
+    assert_int_equal(kv_flush(the_lane(), kv), OK);
+    kv_close(kv);
+    char *directory = make_store(&without_parity);
+    while (count_files(earlier, "*.parity", NULL) > 0) {
+        AUTO_STRING from = find_file(earlier, "*.parity");
+        AUTO_STRING to = mem_format("%s%s", directory, strrchr(from, '/'));
+        assert_int_equal(rename(from, to), 0);
+    }
+    assert_int_equal(check_store(directory, true), 0);
+    assert_int_equal(check_store(directory, false), 0);
+    assert_int_equal(count_files(directory, "*.parity", NULL), 0);
+    directory_remove(earlier);
+    directory_remove(directory);
+}
+
+static _Atomic bool fails_a_listing;
+
+DIR *opendir(const char *name)
+{
+    if (atomic_exchange(&fails_a_listing, false)) {
+        errno = EIO;
+        return NULL;
+    }
+    int directory = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return directory < 0 ? NULL : fdopendir(directory);
+}
+
+/* It would delete tables and leave their parity files, which can hold whole rows. */
+static void a_store_does_not_open_without_finding_its_parity_files(void **state)
+{
+    (void)state;
+    char *directory = make_store(&with_parity);
+    struct kv *kv = NULL;
+    fails_a_listing = true;
+    assert_int_equal(kv_open(kv_provider_rocks(), the_lane(), directory, &with_parity, &kv),
+                     ERR_IO);
+    kv_close(open_store(directory, &with_parity));
+    assert_int_equal(count_files(directory, "*.parity", NULL), 3);
+    directory_remove(directory);
+}
+
+static _Atomic bool has_unsynced_name;
+
+int rename(const char *from, const char *to)
+{
+    if (strstr(to, ".parity") != NULL)
+        has_unsynced_name = true;
+    return renameat(AT_FDCWD, from, AT_FDCWD, to);
+}
+
+int fsync(int file)
+{
+    struct stat status;
+    if (fstat(file, &status) == 0 && S_ISDIR(status.st_mode))
+        has_unsynced_name = false;
+    return (int)syscall(SYS_fsync, file);
+}
+
+static void the_parity_of_the_last_record_of_the_manifest_is_durable(void **state)
+{
+    (void)state;
+    char *directory = make_store(&with_parity);
+    struct kv *kv = open_store(directory, &with_parity);
+    put_text(kv, "one", "more");
+    assert_int_equal(kv_flush(the_lane(), kv), OK);
+    assert_false(has_unsynced_name);
+    kv_close(kv);
+    directory_remove(directory);
+}
+
 static void parity_follows_its_file_into_checkpoints_and_deletion(void **state)
 {
     (void)state;
@@ -244,6 +325,8 @@ static void parity_follows_its_file_into_checkpoints_and_deletion(void **state)
     invert_sector(table, 0);
     invert_sector(manifest, 0);
     assert_int_equal(check_store(copy, false), 2);
+    invert_sector(table, 0); /* the copy has an identity now */
+    assert_int_equal(check_store(copy, false), 1);
     directory_remove(directory);
     directory_remove(parent);
 }
@@ -257,6 +340,9 @@ int main(void)
         cmocka_unit_test(parity_is_added_given_up_and_added_again),
         cmocka_unit_test(damaged_parity_is_replaced),
         cmocka_unit_test(parity_without_that_of_the_manifest_is_not_used),
+        cmocka_unit_test(parity_of_an_earlier_store_is_not_used),
+        cmocka_unit_test(a_store_does_not_open_without_finding_its_parity_files),
+        cmocka_unit_test(the_parity_of_the_last_record_of_the_manifest_is_durable),
         cmocka_unit_test(parity_follows_its_file_into_checkpoints_and_deletion),
     };
     log_set_sink(ignore_line, NULL);

@@ -51,7 +51,7 @@ void kv_parity_keeper_tick(struct io *io, struct kv_parity_keeper *keeper, struc
             keeper->retry_ns = io_now_ns(io) + RETRY_S * IO_NS_PER_S;
         is_due = kv_parity_is_due(kv, job.keeps);
     }
-    keeper->is_behind = is_due;
+    keeper->lacks_parity = !job.keeps || is_due;
     uint64_t repairs = kv_repaired_sectors(kv);
     counter_add(bad_sectors, repairs - keeper->counted_repairs);
     keeper->counted_repairs = repairs;
@@ -61,4 +61,10 @@ struct counter *kv_bad_sectors_counter(struct metrics *metrics)
 {
     return metrics_counter(metrics, "shale_meta_bad_sectors_total", NULL,
                            "Damaged sectors of the metadata and the indexes that cost nothing.");
+}
+
+struct gauge *kv_unprotected_gauge(struct metrics *metrics, const char *labels)
+{
+    return metrics_gauge(metrics, "shale_meta_stores_unprotected", labels,
+                         "Replicas and drive indexes that lack both parity and redundancy.");
 }

@@ -172,7 +172,18 @@ struct tick {
     struct drive *drive;
     uint64_t due_ns;
     struct counter *bad_sectors;
+    struct gauge *unprotected; /* shared, since it is 0 if there are several drives */
 };
+
+static bool has_one_drive(struct io *io, const struct storage *storage)
+{
+    uint64_t hosts[META_HOSTS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < storage->known_count; i++)
+        count += storage->known[i].state != ROSTER_LOST;
+    return count == 1 && (storage->peers.list == NULL ||
+                          storage->peers.list(io, storage->peers.context, hosts) == 0);
+}
 
 static void poll_space(struct io *io, struct drive *drive)
 {
@@ -193,6 +204,8 @@ static enum err tick_drive(struct io *io, struct task *task)
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         drive_tick(io, tick->drive, storage->options.checks_mounts);
         drive_keep_parity(io, tick->drive, tick->bad_sectors);
+        gauge_set(tick->unprotected,
+                  tick->drive->parity.lacks_parity && has_one_drive(io, storage));
         tick->due_ns = io_now_ns(io) + TICK_MS * IO_NS_PER_MS;
         if (!task->is_stopping && !atomic_load(&health->is_indexing))
             TRY(inventory_start(io, storage, tick->drive));
@@ -214,7 +227,8 @@ static enum err tick_start(struct io *io, struct storage *storage, struct drive 
         TASK("drive-check", tick_drive, TIGHT_POLL_MS, .completes_step = true);
     struct tick *tick = mem_new(struct tick);
     *tick = (struct tick){drive, io_now_ns(io) + TICK_MS * IO_NS_PER_MS,
-                          kv_bad_sectors_counter(storage->metrics)};
+                          kv_bad_sectors_counter(storage->metrics),
+                          kv_unprotected_gauge(storage->metrics, "store=\"index\"")};
     return task_start(io, &type, storage, tick);
 }
 

@@ -23,9 +23,7 @@ enum err server_parity_begin(struct io *io, struct meta_server *server)
     struct server_parity *parity = &server->parity;
     struct metrics *metrics = server->options.host_metrics != NULL ? server->options.host_metrics
                                                                    : server->options.metrics;
-    parity->unprotected =
-        metrics_gauge(metrics, "shale_meta_replicas_unprotected", NULL,
-                      "Metadata replicas that are the only ones of their range and lack parity.");
+    parity->unprotected = kv_unprotected_gauge(metrics, "store=\"replica\"");
     parity->bad_sectors = kv_bad_sectors_counter(metrics);
     parity->store.lacks_space = !server_covers_cycle(server);
     bool was_damaged = false;
@@ -72,8 +70,10 @@ void server_parity_tick(struct io *io, struct meta_server *server)
     protect_log(io, server);
     const struct raft_membership *membership = raft_membership_get(server->raft, NULL);
     bool is_alone = membership->voter_count == 1 && membership->learner_count == 0;
-    set_unprotected(parity,
-                    is_alone && (!server_wants_log_parity(server) || parity->store.is_behind));
+    bool log_lacks_parity = !server_wants_log_parity(server) ||
+                            meta_log_is_exposed(server->log, true) ||
+                            meta_log_is_exposed(server->log, false);
+    set_unprotected(parity, is_alone && (log_lacks_parity || parity->store.lacks_parity));
 }
 
 void server_parity_end(struct meta_server *server)

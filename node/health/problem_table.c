@@ -45,9 +45,11 @@ const struct problem PROBLEMS[] = {
      "check the drive that its log names, then restart it",
      .metric = "shale_meta_bad_sectors_total", BIT(30), PER_HOST},
     {"metadata_unprotected", SEVERITY_WARNING, check_metric,
-     "the metadata has no second copy and no parity, so one bad sector could make it unavailable",
-     "free space on the drive, or end the hold of the upgrade; parity is then added by itself",
-     .metric = "shale_meta_replicas_unprotected", BIT(31), .follows = FAULT_SPACE},
+     "the metadata or the index of the only drive lacks parity, so one bad sector could cause an "
+     "outage",
+     "wait while the server adds parity; if the drive is full or an upgrade is held, first free "
+     "space or end the hold",
+     .metric = "shale_meta_stores_unprotected", BIT(31), .follows = FAULT_SPACE},
 
     /* --- hosts and drives --- */
     {"host_offline", SEVERITY_ERROR, check_hosts, "is offline",

@@ -27,6 +27,7 @@
 #include "node/lost_found.h"
 #include "node/purge.h"
 #include "node/recovery_check.h"
+#include "runtime/metric_range.h"
 #include "runtime/sim_hardware.h"
 #include "runtime/sync.h"
 #include "sim_drives.h"
@@ -918,9 +919,8 @@ static void live(struct host *host, enum stop_kind ending)
         run_until_idle(host);
     if (host->ended && !world->faulty)
         die(world, "node ended by itself", "");
-    host->has_parity =
-        idles && host->drive_count == 1 &&
-        gauge_value(metrics_gauge(host->metrics, "shale_meta_replicas_unprotected", NULL, "")) == 0;
+    host->has_parity = idles && host->drive_count == 1 &&
+                       metrics_range(host->metrics, "shale_meta_stores_unprotected").max == 0;
     end_life(host, ending, until_ns + LIFE_NS_MAX);
     if (!world->lies)
         sim_clear_faults(host->machine);

@@ -9,7 +9,7 @@ struct budget;
 /* Zeros are a valid start. */
 struct kv_parity_keeper {
     bool lacks_space;
-    bool is_behind; /* files still lack parity after a step */
+    bool lacks_parity; /* for lack of space, or because it is still being made */
 
     /* Private. */
     uint64_t retry_ns;
@@ -23,3 +23,6 @@ void kv_parity_keeper_tick(struct io *io, struct kv_parity_keeper *keeper, struc
                            const struct budget *budget, struct counter *bad_sectors);
 /* The one counter of a host for all damage that its redundancy within a drive has made up for. */
 struct counter *kv_bad_sectors_counter(struct metrics *metrics);
+/* The gauge of a host's stores of one kind that lack both parity and a copy on another drive.
+ * labels  name the kind */
+struct gauge *kv_unprotected_gauge(struct metrics *metrics, const char *labels);

@@ -168,6 +168,11 @@ def test_a_repair_is_reported_and_lasts(original, new_server, tmp_path):
     assert not table.exists() or table.read_bytes() == contents
 
 
+def unprotected(server):
+    metrics = server.metrics()
+    return tuple(metrics[f'shale_meta_stores_unprotected{{store="{store}"}}'] for store in ("replica", "index"))
+
+
 @pytest.mark.full
 def test_a_full_drive_gives_up_parity_and_says_so(loop_disk, new_server):
     disk = loop_disk(256)
@@ -179,10 +184,10 @@ def test_a_full_drive_gives_up_parity_and_says_so(loop_disk, new_server):
     assert list(drive.glob("meta/**/*.sst.parity"))
     assert gauges(server)["metadata_unprotected"] == 0
     fill_disk(disk)
-    assert eventually(lambda: server.metrics()["shale_meta_replicas_unprotected"] == 1, 30)
+    assert eventually(lambda: unprotected(server) == (1, 1), 30)
     assert eventually(lambda: not list(drive.rglob("*.parity")))
     (disk.mount_point / "filler").unlink()
-    assert eventually(lambda: server.metrics()["shale_meta_replicas_unprotected"] == 0, 30)
+    assert eventually(lambda: unprotected(server) == (0, 0), 30)
     assert all(table.with_suffix(".sst.parity").exists() for table in drive.glob("meta/**/*.sst"))
 
 

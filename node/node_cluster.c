@@ -26,49 +26,46 @@ enum { KIND_SEAL_KEY = 0x010, KIND_FORMAT_VERSION = 0x028 };
 #define ASK_NS (2 * IO_NS_PER_S)
 #define GREETING_NS (5 * IO_NS_PER_S)
 #define FILE_NAME "host"
-#define COPY_FILE_NAME "host-copy"
 #define REPLACED_FILE_NAME "replaced-hosts"
 #define STARTS_FILE_NAME "host-starts"
 #define ENDPOINTS_FILE_NAME "endpoints"
 
 /* --- what stands on the drives --- */
 
-/* Without its file a host counts as an outdated copy, so a single drive has it twice (I730). */
-static enum err write_twice(struct io *io, const char *directory, const char *name,
-                            struct slice text)
+static enum err write_to_drives(struct io *io, const struct node_cluster *cluster, const char *name,
+                                struct slice text)
 {
-    TRY(drive_file_write(io, directory, name, text));
-    enum err err = drive_file_write(io, directory, COPY_FILE_NAME, text);
-    return err == OK ? OK : drive_file_remove(io, directory, COPY_FILE_NAME);
+    return storage_put_host_file(io, cluster->storage,
+                                 (struct host_file){.name = name, .content = text});
 }
 
-static enum err write_to_drives(struct io *io, const struct node_cluster *cluster, const char *name,
-                                struct slice text, enum host_file_coverage coverage)
+/* Twice, because a host without this file counts as an outdated copy. */
+static enum err keep_on(struct io *io, const struct node_cluster *cluster, struct slice text,
+                        enum host_file_coverage coverage)
 {
-    struct host_file file = {.name = name, .content = text, .coverage = coverage};
-    if (cluster->options->directory_count == 1 && strcmp(name, FILE_NAME) == 0)
-        file.write = write_twice;
+    struct host_file file = {
+        .name = FILE_NAME, .content = text, .coverage = coverage, .write = drive_file_write_twice};
     return storage_put_host_file(io, cluster->storage, file);
 }
 
 static enum err keep(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, FILE_NAME, text, HOST_FILE_ON_ANY_DRIVE);
+    return keep_on(io, context, text, HOST_FILE_ON_ANY_DRIVE);
 }
 
 static enum err keep_everywhere(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, FILE_NAME, text, HOST_FILE_ON_ALL_DRIVES);
+    return keep_on(io, context, text, HOST_FILE_ON_ALL_DRIVES);
 }
 
 static enum err keep_replaced(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, REPLACED_FILE_NAME, text, HOST_FILE_ON_ANY_DRIVE);
+    return write_to_drives(io, context, REPLACED_FILE_NAME, text);
 }
 
 static enum err keep_starts(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, STARTS_FILE_NAME, text, HOST_FILE_ON_ANY_DRIVE);
+    return write_to_drives(io, context, STARTS_FILE_NAME, text);
 }
 
 void node_cluster_withdraw(struct io *io, struct node_cluster *cluster)
@@ -80,7 +77,7 @@ void node_cluster_withdraw(struct io *io, struct node_cluster *cluster)
         io_cancel(io, cluster->fence->starter);
     /* Without the file, the next start finds the conflict again. */
     (void)write_to_drives(io, cluster, CLUSTER_CONFLICT_FILE,
-                          SLICE_LITERAL("See the server's log.\n"), HOST_FILE_ON_ANY_DRIVE);
+                          SLICE_LITERAL("See the server's log.\n"));
     cluster_withdraw(io, cluster->cluster);
 }
 
@@ -118,7 +115,7 @@ static enum err leave_own_cluster(struct io *io, void *context)
 
 static enum err save_endpoints(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, ENDPOINTS_FILE_NAME, text, HOST_FILE_ON_ANY_DRIVE);
+    return write_to_drives(io, context, ENDPOINTS_FILE_NAME, text);
 }
 
 static void load_endpoints(struct io *io, const struct node_options *options, struct bytes *out)
@@ -149,29 +146,24 @@ static enum err start_endpoints(struct io *io, struct node_cluster *cluster)
     return endpoints_start(io, cluster->endpoints);
 }
 
+static enum err take_if_newer(struct slice text, void *newest)
+{
+    uint64_t starts = cluster_kept_starts(text);
+    if (starts > cluster_kept_starts(bytes_slice(newest))) {
+        bytes_clear(newest);
+        bytes_append(newest, text);
+    }
+    return starts > 0 ? OK : ERR_CORRUPT;
+}
+
 /* The newest of the drives'. Secret. */
 static void find_kept(struct io *io, const struct node_options *options, const char *name,
                       struct bytes *out)
 {
-    uint8_t *text = OPENSSL_secure_zalloc(DRIVE_FILE_BYTES_MAX);
-    uint64_t newest = 0;
-    assert(text != NULL); /* its size is reckoned with */
     for (uint32_t i = 0; i < options->directory_count; i++) {
-        const char *directory = options->directories[i];
-        size_t bytes = 0;
-        enum err err = drive_file_read(io, directory, name, text, DRIVE_FILE_BYTES_MAX, &bytes);
-        uint64_t starts = err == OK ? cluster_kept_starts(slice_of(text, bytes)) : 0;
-        if (starts == 0 && (err == OK || err == ERR_IO) && strcmp(name, FILE_NAME) == 0 &&
-            drive_file_read(io, directory, COPY_FILE_NAME, text, DRIVE_FILE_BYTES_MAX, &bytes) ==
-                OK)
-            starts = cluster_kept_starts(slice_of(text, bytes));
-        if (starts <= newest)
-            continue;
-        newest = starts;
-        bytes_clear(out);
-        bytes_append(out, slice_of(text, bytes));
+        AUTO_STRING path = mem_format("%s/%s", options->directories[i], name);
+        (void)small_file_read_twice(io, path, take_if_newer, out, NULL); /* others may have it */
     }
-    OPENSSL_secure_clear_free(text, DRIVE_FILE_BYTES_MAX);
 }
 
 static bool has_marker(struct io *io, const struct node_options *options, const char *name)

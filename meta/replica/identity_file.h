@@ -1,4 +1,4 @@
-/* The file `identity` of a replica, which holds the same sector twice. Layout:
+/* The file `identity` of a replica, which is kept twice (runtime/small_file.h). Layout:
  * docs/internals/formats/log.md#directory-of-a-metadata-replica. */
 #pragma once
 #include "log_format.h"
@@ -7,13 +7,13 @@
 struct identity_file {
     struct meta_replica_identity replica;
     uint8_t log_id[LOG_ID_BYTES];
-    bool has_damaged_copy; /* as read */
+    bool was_damaged; /* and read from the second copy */
 };
 
-/* The name is durable once the directory is synced. */
-enum err identity_file_create(struct io *io, const char *directory,
-                              const struct identity_file *identity);
-/* From whichever copy is intact. ERR_CORRUPT, ERR_IO: neither is. ERR_UNSUPPORTED. */
-enum err identity_file_read(struct io *io, struct file *file, struct identity_file *out_identity);
+enum err identity_file_write(struct io *io, const char *directory,
+                             const struct identity_file *identity);
+/* ERR_NOT_FOUND, ERR_UNSUPPORTED. ERR_CORRUPT, ERR_IO: neither copy is intact. */
+enum err identity_file_read(struct io *io, const char *directory,
+                            struct identity_file *out_identity);
 /* Write the copy that is damaged or missing, if any. */
-enum err identity_file_repair(struct io *io, struct file *file, bool *out_was_damaged);
+enum err identity_file_repair(struct io *io, const char *directory, bool *out_was_damaged);

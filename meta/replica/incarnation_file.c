@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/offline.h"
+#include "runtime/small_file.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -22,7 +23,6 @@ enum {
 static_assert(BODY_AT + META_INCARNATION_BYTES_MAX + CRC_BYTES <= FILE_BYTES_MAX);
 static const char magic[VERSION_AT] = {'S', 'H', 'A', 'L', 'E', 'I', 'N', 'C'};
 #define CURRENT "incarnation"
-#define COPY "incarnation-copy" /* of CURRENT, for a drive that is the only one (I730) */
 #define PENDING "incarnation-pending"
 
 static char *path_beside(const char *directory, const char *name)
@@ -32,27 +32,35 @@ static char *path_beside(const char *directory, const char *name)
 
 /* --- reading --- */
 
+struct reading {
+    const char *path;
+    const uint8_t *cluster_id;
+    struct meta_incarnation *incarnation;
+};
+
+static enum err decode(struct slice content, void *context)
+{
+    const struct reading *reading = context;
+    if (content.bytes <= BODY_AT + CRC_BYTES || memcmp(content.data, magic, sizeof magic) != 0)
+        return FAIL(ERR_CORRUPT, "malformed incarnation file path=%s", reading->path);
+    struct slice summed = slice_first(content, content.bytes - CRC_BYTES);
+    if (load_u32(content.data + summed.bytes) != crc32c_update(0, summed))
+        return FAIL(ERR_CORRUPT, "incarnation file checksum mismatch path=%s", reading->path);
+    if (content.data[VERSION_AT] != FILE_VERSION)
+        return FAIL(ERR_UNSUPPORTED, "unsupported incarnation file path=%s version=%u",
+                    reading->path, content.data[VERSION_AT]);
+    if (memcmp(content.data + CLUSTER_AT, reading->cluster_id, CLUSTER_ID_BYTES) != 0)
+        return ERR_NOT_FOUND;
+    return meta_incarnation_decode(slice_skip(summed, BODY_AT), reading->incarnation);
+}
+
 /* ERR_NOT_FOUND also for the file of another cluster. */
 static enum err read_file(struct io *io, const char *directory, const char *name,
                           const uint8_t *cluster_id, struct meta_incarnation *out_incarnation)
 {
     AUTO_STRING path = path_beside(directory, name);
-    AUTO(file) file = NULL;
-    TRY(io_open(io, path, 0, &file));
-    AUTO(buf) buf = buf_new(FILE_BYTES_MAX);
-    size_t bytes = 0;
-    TRY(io_read(io, file, buf, 0, FILE_BYTES_MAX, 0, &bytes));
-    if (bytes <= BODY_AT + CRC_BYTES || memcmp(buf->data, magic, sizeof magic) != 0)
-        return FAIL(ERR_CORRUPT, "malformed incarnation file path=%s bytes=%zu", path, bytes);
-    struct slice summed = slice_of(buf->data, bytes - CRC_BYTES);
-    if (load_u32(buf->data + summed.bytes) != crc32c_update(0, summed))
-        return FAIL(ERR_CORRUPT, "incarnation file checksum mismatch path=%s", path);
-    if (buf->data[VERSION_AT] != FILE_VERSION)
-        return FAIL(ERR_UNSUPPORTED, "unsupported incarnation file path=%s version=%u", path,
-                    buf->data[VERSION_AT]);
-    if (memcmp(buf->data + CLUSTER_AT, cluster_id, CLUSTER_ID_BYTES) != 0)
-        return ERR_NOT_FOUND;
-    return meta_incarnation_decode(slice_skip(summed, BODY_AT), out_incarnation);
+    struct reading reading = {path, cluster_id, out_incarnation};
+    return small_file_read_twice(io, path, decode, &reading, NULL);
 }
 
 static enum err read_drive(struct io *io, const char *directory, const uint8_t *cluster_id,
@@ -66,10 +74,7 @@ static enum err read_drive(struct io *io, const char *directory, const uint8_t *
         err = ERR_NOT_FOUND; /* the recovery was interrupted before it changed the log */
     if (err != ERR_NOT_FOUND)
         return err;
-    err = read_file(io, directory, CURRENT, cluster_id, out_incarnation);
-    bool is_damaged = err == ERR_CORRUPT || err == ERR_IO;
-    return is_damaged && read_file(io, directory, COPY, cluster_id, out_incarnation) == OK ? OK
-                                                                                           : err;
+    return read_file(io, directory, CURRENT, cluster_id, out_incarnation);
 }
 
 static enum err merge(const char *directory, const struct meta_incarnation *found,
@@ -116,45 +121,24 @@ enum err meta_incarnation_load(struct io *io, const char *const *directories, ui
 
 /* --- writing --- */
 
-static enum err write_file(struct io *io, const char *directory, const char *name,
-                           const uint8_t *cluster_id, const struct meta_incarnation *incarnation)
+static struct bytes encode(const uint8_t *cluster_id, const struct meta_incarnation *incarnation)
 {
     assert(incarnation->number > 0);
-    AUTO_VALUE(bytes) text = {.max = FILE_BYTES_MAX};
+    struct bytes text = {.max = FILE_BYTES_MAX};
     bytes_append(&text, slice_of(magic, sizeof magic));
     encode_u8(&text, FILE_VERSION);
     bytes_append(&text, slice_of(cluster_id, CLUSTER_ID_BYTES));
     meta_incarnation_encode(incarnation, &text);
     encode_u32(&text, crc32c_update(0, bytes_slice(&text)));
-    AUTO(buf) buf = buf_new(FILE_BYTES_MAX);
-    memcpy(buf->data, text.data, text.bytes);
-
-    AUTO_STRING path = path_beside(directory, name);
-    AUTO_STRING path_new = path_beside(directory, CURRENT ".new");
-    AUTO(file) file = NULL;
-    struct io_part part = {.buf = buf, .bytes = text.bytes};
-    TRY(io_open(io, path_new, FILE_WRITE | FILE_CREATE, &file));
-    TRY(io_truncate(io, file, 0));
-    TRY(io_write(io, file, &part, 1, 0, 0));
-    TRY(io_sync(io, file));
-    return io_rename(io, path_new, path);
+    return text;
 }
 
 enum err incarnation_announce(struct io *io, const char *directory, const uint8_t cluster_id[16],
                               const struct meta_incarnation *incarnation)
 {
-    TRY(write_file(io, directory, PENDING, cluster_id, incarnation));
-    return io_sync_parent(io, directory);
-}
-
-static enum err update_file(struct io *io, const char *directory, const char *name,
-                            const uint8_t *cluster_id, const struct meta_incarnation *incarnation)
-{
-    struct meta_incarnation found;
-    if (read_file(io, directory, name, cluster_id, &found) == OK &&
-        meta_incarnation_compare(incarnation, &found) == META_INCARNATION_SAME)
-        return OK;
-    return write_file(io, directory, name, cluster_id, incarnation);
+    AUTO_STRING path = path_beside(directory, PENDING);
+    AUTO_VALUE(bytes) text = encode(cluster_id, incarnation);
+    return small_file_write(io, path, bytes_slice(&text));
 }
 
 enum err meta_incarnation_store(struct io *io, const char *directory, const uint8_t cluster_id[16],
@@ -162,11 +146,9 @@ enum err meta_incarnation_store(struct io *io, const char *directory, const uint
 {
     if (incarnation->number == 0)
         return OK;
-    TRY(update_file(io, directory, CURRENT, cluster_id, incarnation));
-    if (update_file(io, directory, COPY, cluster_id, incarnation) != OK) {
-        AUTO_STRING copy = path_beside(directory, COPY);
-        (void)io_unlink(io, copy); /* a full drive does without it */
-    }
+    AUTO_STRING path = path_beside(directory, CURRENT);
+    AUTO_VALUE(bytes) text = encode(cluster_id, incarnation);
+    TRY(small_file_write_twice(io, path, bytes_slice(&text)));
     /* Also when it was there: the process that renamed it may have been killed before its sync. */
     TRY(io_sync_parent(io, directory));
     AUTO_STRING pending = path_beside(directory, PENDING);
@@ -178,7 +160,7 @@ enum err meta_incarnation_store(struct io *io, const char *directory, const uint
 
 enum err incarnation_forget(struct io *io, const char *directory, const char *keep_in)
 {
-    static const char *const names[] = {PENDING, COPY, CURRENT};
+    static const char *const names[] = {PENDING, CURRENT "-copy", CURRENT};
     for (unsigned i = 0; i < sizeof names / sizeof names[0]; i++) {
         AUTO_STRING path = path_beside(directory, names[i]);
         AUTO_STRING kept = keep_in == NULL ? NULL : mem_format("%s/%s", keep_in, names[i]);

@@ -31,10 +31,8 @@ static void damaged(struct offline_log *log, const char *file, uint64_t offset, 
 static enum err load_identity(struct io *io, const char *replica, struct offline_log *log)
 {
     AUTO_STRING path = mem_format("%s/identity", replica);
-    AUTO(file) file = NULL;
-    TRY(io_open(io, path, 0, &file));
     struct identity_file identity;
-    enum err err = identity_file_read(io, file, &identity);
+    enum err err = identity_file_read(io, replica, &identity);
     if (err == ERR_IO || err == ERR_CORRUPT) {
         damaged(log, path, 0, err == ERR_IO ? "read error" : "replica identity checksum mismatch");
         return OK;
@@ -42,7 +40,7 @@ static enum err load_identity(struct io *io, const char *replica, struct offline
     TRY(err);
     memcpy(log->found.cluster_id, identity.replica.cluster_id, sizeof log->found.cluster_id);
     memcpy(log->log_id, identity.log_id, LOG_ID_BYTES);
-    log->found.bad_sector_count = identity.has_damaged_copy;
+    log->found.bad_sector_count = identity.was_damaged;
     log->found.replica_id = identity.replica.replica_id;
     log->found.group_id = identity.replica.group_id;
     return OK;

@@ -43,17 +43,18 @@ static enum err write_identity(struct io *io, const struct meta_server *server,
     memcpy(identity.replica.cluster_id, server->options.cluster_id,
            sizeof identity.replica.cluster_id);
     memcpy(identity.log_id, log_id, LOG_ID_BYTES);
-    return identity_file_create(io, server->directory, &identity);
+    return identity_file_write(io, server->directory, &identity);
 }
 
-static enum err read_identity(struct io *io, struct file *file, struct identity_file *out_identity)
+static enum err read_identity(struct io *io, const char *directory,
+                              struct identity_file *out_identity)
 {
-    enum err err = identity_file_read(io, file, out_identity);
+    enum err err = identity_file_read(io, directory, out_identity);
     if (err == ERR_CORRUPT)
-        log_error("meta: %s is damaged", file_path(file));
+        log_error("meta: %s/identity is damaged", directory);
     if (err == ERR_UNSUPPORTED)
-        log_error("meta: %s has a format version that this release does not support",
-                  file_path(file));
+        log_error("meta: %s/identity has a format version that this release does not support",
+                  directory);
     return err;
 }
 
@@ -72,11 +73,8 @@ static enum err check_identity(const struct meta_server *server,
 enum err meta_server_identify(struct io *io, const char *directory,
                               struct meta_replica_identity *out_identity)
 {
-    AUTO_STRING path = mem_format("%s/identity", directory);
-    AUTO(file) file = NULL;
     struct identity_file identity;
-    TRY(io_open(io, path, 0, &file));
-    TRY(read_identity(io, file, &identity));
+    TRY(read_identity(io, directory, &identity));
     *out_identity = identity.replica;
     return OK;
 }
@@ -95,9 +93,9 @@ static enum err open_identity(struct io *io, struct meta_server *server,
     if (err == ERR_LOCKED)
         log_error("meta: %s is in use by another process", server->directory);
     TRY(err);
-    TRY(read_identity(io, server->identity, &identity));
+    TRY(read_identity(io, server->directory, &identity));
     TRY(check_identity(server, &identity.replica));
-    /* Here and not at the rename: a process that was killed right after it synced nothing. */
+    /* The process that created it may have been killed before its sync. */
     TRY(io_sync_directory(io, server->directory));
     memcpy(out_log_id, identity.log_id, LOG_ID_BYTES);
     return OK;
@@ -329,8 +327,7 @@ enum err server_create_files(struct io *io, const struct meta_server_options *op
     meta_log_close(io, server.log);
     TRY(err);
     TRY(seed->fill(io, seed, &server));
-    TRY(write_identity(io, &server, log_id));
-    return io_sync_directory(io, directory);
+    return write_identity(io, &server, log_id);
 }
 
 /* --- open and close --- */

@@ -28,7 +28,7 @@ enum err server_parity_begin(struct io *io, struct meta_server *server)
     parity->store.lacks_space = !server_covers_cycle(server);
     bool was_damaged = false;
     if (!server->seams.reads_only) /* one copy is enough until the next start tries again */
-        (void)identity_file_repair(io, server->identity, &was_damaged);
+        (void)identity_file_repair(io, server->directory, &was_damaged);
     counter_add(parity->bad_sectors, meta_log_bad_block_count(server->log) + was_damaged);
     return lane_run(io, server->apply_lane, read_level_on_lane, server);
 }

@@ -4,7 +4,7 @@
 #include "base/crc.h"
 #include "base/encode.h"
 #include "base/log.h"
-#include "runtime/bad_sectors.h"
+#include "base/mem.h"
 #include "storaged/drive_file.h"
 #include "storaged/host_files.h"
 
@@ -12,20 +12,12 @@
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 
-/* Both files are lists of entries, which they repeat in their second sector (I730). */
-enum {
-    VERSION = 1,
-    KEY_AT = 12,
-    CRC_AT = KEY_AT + META_SEAL_KEY_BYTES,
-    ENTRY_BYTES = CRC_AT + 4,
-    REPEATED_AT = (IO_SECTOR_BYTES / ENTRY_BYTES + 1) * ENTRY_BYTES,
-    FILE_BYTES_MAX = REPEATED_AT + FORMER_SEAL_KEYS_MAX * ENTRY_BYTES,
-};
+enum { KEY_AT = 12, CRC_AT = KEY_AT + META_SEAL_KEY_BYTES, FILE_BYTES = CRC_AT + 4, VERSION = 1 };
 static const char magic[8] = {'S', 'H', 'A', 'L', 'E', 'K', 'E', 'Y'};
 #define KEY_FILE "seal-key"
 #define FORMER_FILE "seal-key.former"
 
-static bool decode(const uint8_t content[ENTRY_BYTES], uint8_t key[META_SEAL_KEY_BYTES])
+static bool decode(const uint8_t content[FILE_BYTES], uint8_t key[META_SEAL_KEY_BYTES])
 {
     bool good = memcmp(content, magic, sizeof magic) == 0 && load_u32(content + 8) == VERSION &&
                 load_u32(content + CRC_AT) == crc32c_update(0, slice_of(content, CRC_AT));
@@ -34,13 +26,28 @@ static bool decode(const uint8_t content[ENTRY_BYTES], uint8_t key[META_SEAL_KEY
     return good;
 }
 
-static void encode(const uint8_t key[META_SEAL_KEY_BYTES], uint8_t content[ENTRY_BYTES])
+static void encode(const uint8_t key[META_SEAL_KEY_BYTES], uint8_t content[FILE_BYTES])
 {
     memcpy(content, magic, sizeof magic);
     store_u32(content + 8, VERSION);
     memcpy(content + KEY_AT, key, META_SEAL_KEY_BYTES);
     store_u32(content + CRC_AT, crc32c_update(0, slice_of(content, CRC_AT)));
 }
+
+static enum err decode_current(struct slice content, void *key)
+{
+    return content.bytes >= FILE_BYTES && decode(content.data, key)
+               ? OK
+               : FAIL(ERR_CORRUPT, KEY_FILE " is damaged");
+}
+
+enum err seal_key_read(struct io *io, const char *directory, uint8_t key[META_SEAL_KEY_BYTES])
+{
+    AUTO_STRING path = mem_format("%s/" KEY_FILE, directory);
+    return small_file_read_twice(io, path, decode_current, key, NULL);
+}
+
+/* --- keys that were replaced --- */
 
 void former_seal_keys_deinit(struct former_seal_keys *former)
 {
@@ -58,49 +65,38 @@ static void add_former(struct former_seal_keys *former, const uint8_t key[META_S
     memcpy(former->keys[former->count - 1], key, META_SEAL_KEY_BYTES);
 }
 
-/* Adds the intact entries to `keys`. ERR_CORRUPT: there is none. */
-static enum err read_keys(struct io *io, const char *directory, const char *name,
-                          struct former_seal_keys *keys)
+/* Adds the intact keys, also of a damaged file. */
+static enum err decode_former(struct slice content, void *former)
 {
-    uint8_t content[FILE_BYTES_MAX];
     uint8_t key[META_SEAL_KEY_BYTES];
-    uint32_t errors_left = 1;
-    size_t bytes = 0;
-    bool found = false;
-    TRY(drive_file_salvage(io, directory, name, content, sizeof content, &errors_left, &bytes));
-    for (size_t at = 0; at + ENTRY_BYTES <= bytes; at += ENTRY_BYTES) {
-        if (!decode(content + at, key))
-            continue;
-        add_former(keys, key);
-        found = true;
+    enum err err = content.bytes > 0 ? OK : ERR_CORRUPT;
+    for (size_t at = 0; at + FILE_BYTES <= content.bytes; at += FILE_BYTES) {
+        if (decode(content.data + at, key))
+            add_former(former, key);
+        else
+            err = ERR_CORRUPT;
     }
-    OPENSSL_cleanse(content, sizeof content);
     OPENSSL_cleanse(key, sizeof key);
-    if (found)
-        return OK;
-    return FAIL(errors_left == 0 ? ERR_IO : ERR_CORRUPT, "%s is damaged directory=%s", name,
-                directory);
-}
-
-static enum err write_keys(struct io *io, const char *directory, const char *name,
-                           const struct former_seal_keys *keys)
-{
-    uint8_t content[FILE_BYTES_MAX] = {0};
-    size_t bytes = (size_t)keys->count * ENTRY_BYTES;
-    for (size_t i = 0; i < keys->count; i++)
-        encode(keys->keys[i], content + i * ENTRY_BYTES);
-    memcpy(content + REPEATED_AT, content, bytes);
-    enum err err = drive_file_write(io, directory, name, slice_of(content, REPEATED_AT + bytes));
-    OPENSSL_cleanse(content, sizeof content);
     return err;
 }
 
-/* --- keys that were replaced --- */
-
 enum err seal_key_read_former(struct io *io, const char *directory, struct former_seal_keys *former)
 {
-    enum err err = read_keys(io, directory, FORMER_FILE, former);
+    AUTO_STRING path = mem_format("%s/" FORMER_FILE, directory);
+    enum err err = small_file_read_twice(io, path, decode_former, former, NULL);
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? OK : err;
+}
+
+static enum err write_former(struct io *io, const char *directory,
+                             const struct former_seal_keys *former)
+{
+    uint8_t content[FORMER_SEAL_KEYS_MAX * FILE_BYTES];
+    for (size_t i = 0; i < former->count; i++)
+        encode(former->keys[i], content + i * FILE_BYTES);
+    enum err err = drive_file_write_twice(io, directory, FORMER_FILE,
+                                          slice_of(content, (size_t)former->count * FILE_BYTES));
+    OPENSSL_cleanse(content, sizeof content);
+    return err;
 }
 
 /* Adds `keys` to those that the drive has, as far as they displace none. */
@@ -113,7 +109,7 @@ static enum err merge_former(struct io *io, const char *directory, const char *n
     for (size_t at = 0; at < keys.bytes && former.count < FORMER_SEAL_KEYS_MAX;
          at += META_SEAL_KEY_BYTES)
         add_former(&former, keys.data + at);
-    return write_keys(io, directory, FORMER_FILE, &former);
+    return write_former(io, directory, &former);
 }
 
 static enum err keep_former(struct io *io, const char *directory,
@@ -122,7 +118,7 @@ static enum err keep_former(struct io *io, const char *directory,
     AUTO_VALUE(former_seal_keys) former = {0};
     TRY(seal_key_read_former(io, directory, &former));
     add_former(&former, key);
-    enum err err = write_keys(io, directory, FORMER_FILE, &former);
+    enum err err = write_former(io, directory, &former);
     if (err == OK)
         log_warn("node: replacing another seal key, which is kept in " FORMER_FILE " directory=%s",
                  directory);
@@ -131,28 +127,23 @@ static enum err keep_former(struct io *io, const char *directory,
 
 /* --- the current key --- */
 
-enum err seal_key_read(struct io *io, const char *directory, uint8_t key[META_SEAL_KEY_BYTES])
-{
-    AUTO_VALUE(former_seal_keys) found = {0};
-    TRY(read_keys(io, directory, KEY_FILE, &found));
-    memcpy(key, found.keys[0], META_SEAL_KEY_BYTES);
-    return OK;
-}
-
 /* Credentials can be created again, but objects that were encrypted under the generated master key
  * cannot. The key that this overwrites may be their last one. */
 static enum err write_key(struct io *io, const char *directory, const char *name, struct slice key)
 {
     assert(key.bytes == META_SEAL_KEY_BYTES);
-    AUTO_VALUE(former_seal_keys) stored = {0};
-    AUTO_VALUE(former_seal_keys) wanted = {0};
-    add_former(&wanted, key.data);
-    bool has_key = read_keys(io, directory, KEY_FILE, &stored) == OK;
-    bool is_same = has_key && CRYPTO_memcmp(stored.keys[0], key.data, key.bytes) == 0;
-    if (has_key && !is_same)
-        TRY(keep_former(io, directory, stored.keys[0]));
-    enum err err = write_keys(io, directory, name, &wanted);
-    return err == ERR_NO_SPACE && is_same ? OK : err; /* a full drive does with one copy */
+    uint8_t stored[META_SEAL_KEY_BYTES];
+    uint8_t content[FILE_BYTES];
+    enum err err = OK;
+    if (seal_key_read(io, directory, stored) == OK &&
+        CRYPTO_memcmp(stored, key.data, sizeof stored) != 0)
+        err = keep_former(io, directory, stored);
+    encode(key.data, content);
+    if (err == OK)
+        err = drive_file_write_twice(io, directory, name, slice_of(content, sizeof content));
+    OPENSSL_cleanse(stored, sizeof stored);
+    OPENSSL_cleanse(content, sizeof content);
+    return err;
 }
 
 bool seal_key_is_there(struct io *io, const char *const *directories, uint32_t count)

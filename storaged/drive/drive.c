@@ -1,6 +1,7 @@
 /* Identity, opening and the second-by-second care of one drive. */
 #include "drive.h"
 
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -74,48 +75,21 @@ static enum err write_superblock(struct io *io, struct file *file,
 }
 
 /* What the node notes on each of its drives. One that was emptied just before has it alone. */
-static const char *const notes[] = {"metadata-made",
-                                    "root-credentials",
-                                    "root-credentials.new",
-                                    "seal-key",
-                                    "seal-key.new",
-                                    "seal-key.former",
-                                    "seal-key.former.new",
-                                    "host",
-                                    "host.new",
-                                    "host-copy",
-                                    "host-copy.new",
-                                    "replaced-hosts",
-                                    "replaced-hosts.new",
-                                    "endpoints",
-                                    "endpoints.new",
-                                    "meta.incarnation",
-                                    "meta.incarnation.new",
-                                    "meta.incarnation-copy",
-                                    "catalog",
-                                    "catalog.new",
-                                    "register",
-                                    "register.new",
-                                    "acceptor",
-                                    "acceptor.new",
-                                    "bucket-directories",
-                                    "bucket-directories.new",
-                                    "minio-imported",
-                                    "minio-imported.new",
-                                    "minio-importing",
-                                    "minio-importing.new",
-                                    "host-starts",
-                                    "host-starts.new",
-                                    "removed-hosts",
-                                    "removed-hosts.new",
-                                    "meta.none",
-                                    NULL};
+static const char *const notes[] = {
+    "metadata-made",  "root-credentials",   "seal-key",         "seal-key.former", "host",
+    "replaced-hosts", "endpoints",          "meta.incarnation", "catalog",         "register",
+    "acceptor",       "bucket-directories", "minio-imported",   "minio-importing", "host-starts",
+    "removed-hosts",  "meta.none"};
+static const char *const note_endings[] = {"", ".new", "-copy", "-copy.new"};
 
 static bool is_note(const char *name)
 {
     bool found = slice_starts_with(slice_of_text(name), SLICE_LITERAL("catalog-"));
-    for (size_t i = 0; notes[i] != NULL; i++)
-        found = found || strcmp(name, notes[i]) == 0;
+    for (size_t i = 0; i < COUNT_OF(notes); i++) {
+        size_t bytes = strlen(notes[i]);
+        for (size_t j = 0; j < COUNT_OF(note_endings) && strncmp(name, notes[i], bytes) == 0; j++)
+            found = found || strcmp(name + bytes, note_endings[j]) == 0;
+    }
     return found;
 }
 
@@ -242,8 +216,9 @@ static enum err sync_parent(struct io *io, const char *directory)
 static enum err remove_notes(struct io *io, const char *directory)
 {
     bool removed = false;
-    for (size_t i = 0; notes[i] != NULL; i++) {
-        AUTO_STRING path = path_of(directory, notes[i]);
+    for (size_t i = 0; i < COUNT_OF(notes) * COUNT_OF(note_endings); i++) {
+        AUTO_STRING path = mem_format("%s/%s%s", directory, notes[i / COUNT_OF(note_endings)],
+                                      note_endings[i % COUNT_OF(note_endings)]);
         enum err err = io_unlink(io, path);
         if (err != ERR_NOT_FOUND)
             TRY(err);

@@ -62,15 +62,6 @@ MUTANTS = {
     "meta/group/group_clone.c group_clone_make_place#2": ("clone-place", ["test_group_clone"]),
     "meta/register/acceptor_store.c replace_file#1": ("acceptor", ["test_recovery_register"]),
     "meta/register/acceptor_store.c replace_file#2": ("acceptor-name", ["test_recovery_register"]),
-    "meta/replica/incarnation_file.c write_file": ("incarnation", ["sim_fencing", "1", "2", "stored"]),
-    "meta/replica/incarnation_file.c meta_incarnation_store#1": (
-        "incarnation-name",
-        ["sim_fencing", "1", "2", "stored"],
-    ),
-    "meta/replica/incarnation_file.c incarnation_announce": (
-        "incarnation-pending",
-        ["sim_fencing", "1", "12", "atomic"],
-    ),
     "meta/log/log.c write_once": ("log-write", ["test_meta_log"]),
     "meta/log/log_files.c fill": ("log-segment", ["test_meta_log"]),
     "meta/log/log_files.c log_file_clear_rest": ("log-going-on", ["test_meta_log"]),
@@ -78,11 +69,9 @@ MUTANTS = {
     "meta/log/log_files.c tidy_up#1": ("log-recovered", ["test_meta_log"]),
     "meta/log/log_files.c tidy_up#2": ("log-recovered-names", ["test_meta_log"]),
     "meta/replica/server_flush.c flush_on_lane": ("state-flush", ["test_server"]),
-    "meta/replica/identity_file.c identity_file_create": ("meta-identity", ["test_server"]),
     "meta/replica/server_open.c open_identity": ("meta-identity-name", ["test_server"]),
     "meta/replica/server_open.c server_open_store": ("state-created", ["test_server"]),
     "meta/replica/server_open.c make_directories": ("meta-parent", ["test_server"]),
-    "meta/replica/server_open.c server_create_files": ("split-pending", ["test_range_groups"]),
     "meta/replica/server_split.c make_store": ("split-store", ["test_range_groups"]),
     "meta/group/group_replace.c move_store": ("replacement", ["test_redundancy"]),
     "meta/group/group_split.c make_durable_directory": ("range-directories", ["test_range_groups"]),
@@ -100,8 +89,8 @@ MUTANTS = {
     "storaged/drive/drive_segments.c create_segment": ("segment-name", ["test_storage_life"]),
     "storaged/drive/drive_segments.c delete_segment": ("segment-removal", ["test_compaction"]),
     "storaged/drive/drive_segments.c drive_segment_seal": ("seal", ["test_storage_life"]),
-    "storaged/drive/drive_file.c replace#1": ("credentials", ["test_node"]),
-    "storaged/drive/drive_file.c replace#2": ("credentials-name", ["test_node"]),
+    "runtime/small_file.c overwrite": ("small-file", ["test_node"]),
+    "runtime/small_file.c update": ("small-file-name", ["test_node"]),
     "node/node_metadata.c write_marker": ("marker-name", ["test_node"]),
 }
 
@@ -119,13 +108,14 @@ EXEMPT = {
     "meta/replica/server_split.c remove_pending": "changes of one directory keep their order in the simulator",
     "meta/replica/server_split.c server_split_recover": "applying the Split again syncs the same directory",
     "meta/client_recovery.c mark_reported": "the replica is reported again",
+    "meta/replica/incarnation_file.c meta_incarnation_store#1": "the write syncs it too, unless it is killed first",
     "meta/replica/incarnation_file.c meta_incarnation_store#2": "the next start removes the file again",
     "meta/replica/incarnation_file.c incarnation_forget": "an operator runs the command again",
     "meta/group/group_recover.c reinstate": "the announcement of the recovery syncs the same directory",
     "meta/group/group_recover.c reinstate_ranges": "the range stays set aside, and the root reports it as down",
     "meta/group/group_replace.c group_replace": "storing the incarnation then syncs the same directory",
     "meta/group/group_replace.c complete": "in the simulator, move_store has synced the rename that commits",
-    "meta/replica/identity_file.c identity_file_repair": "the next start repairs the copy again",
+    "runtime/small_file.c small_file_write_twice": "the next start replaces or removes the outdated copy again",
     "meta/log/log_files.c log_file_repeat_header": "the next start writes the copy again",
     "meta/log/log.c delete_segment": "changes of one directory keep their order in the simulator; others may not",
     "storaged/drive/drive_index.c drive_index_condemn": "an index that is forgotten to be damaged is found so again",
@@ -179,6 +169,7 @@ def sites_of(path):
 
 def all_sites():
     paths = [path.relative_to(ROOT) for layer in LAYERS for path in sorted((ROOT / layer).rglob("*.c"))]
+    paths.append(pathlib.Path("runtime/small_file.c"))
     return [site for path in paths if str(path) not in NOT_SITES for site in sites_of(path)]
 
 

@@ -231,7 +231,7 @@ def test_damage_of_the_log_is_told_with_its_place(drive):
 def test_a_damaged_identity_leaves_the_records(drive):
     flip(drive / "meta/identity", 20)
     check_repairable(drive)
-    flip(drive / "meta/identity", 4096 + 20)
+    flip(drive / "meta/identity-copy", 20)
     status, found, _ = fsck(drive)
     assert status == 2 and found["damage"][0]["file"] == str(drive / "meta/identity")
     extract_all([drive], but=["empty", "inline", "one block"], verified=False)

@@ -101,14 +101,13 @@ def test_an_emptied_host_gets_the_seal_key_from_either_release(new_cluster):
     previous = release(FLOOR)
     cluster = start_previous(new_cluster, previous)
     first, second, third = cluster.hosts
-    key = (first.directories[0] / "seal-key").read_bytes()[:48]
+    key = (first.directories[0] / "seal-key").read_bytes()
 
     def rejoin(host, wrapper):
         cluster.empty(cluster.hosts.index(host))
         host.wrapper = wrapper
         host.start()
-        repeated = key.ljust(4128, b"\0") + key  # as this release writes it
-        assert (host.directories[0] / "seal-key").read_bytes() in (key, repeated)
+        assert (host.directories[0] / "seal-key").read_bytes() == key
         cluster.wait_until_whole()
 
     rejoin(third, [])

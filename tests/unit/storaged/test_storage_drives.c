@@ -200,6 +200,7 @@ static void empty_with_remains(struct io *io, struct node *node)
     make_file(io, "/d1/root-credentials");
     make_file(io, "/d1/seal-key");
     make_file(io, "/d1/seal-key.new");
+    make_file(io, "/d1/seal-key-copy");
     make_file(io, "/d1/meta.incarnation");
     make_file(io, "/d1/endpoints");
     make_file(io, "/d1/catalog");
@@ -214,6 +215,7 @@ static void empty_with_remains(struct io *io, struct node *node)
     assert_int_equal(io_stat(io, "/d1/metadata-made", &info), ERR_NOT_FOUND);
     assert_int_equal(io_stat(io, "/d1/root-credentials", &info), ERR_NOT_FOUND);
     assert_int_equal(io_stat(io, "/d1/seal-key", &info), ERR_NOT_FOUND);
+    assert_int_equal(io_stat(io, "/d1/seal-key-copy", &info), ERR_NOT_FOUND);
     node_stop(io, node);
     empty_directory(io, "/d3");
     assert_int_equal(io_make_directory(io, "/d3/meta"), OK);

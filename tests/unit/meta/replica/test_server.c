@@ -946,14 +946,17 @@ static void identity_story(struct io *io, void *argument)
     CHECK(single_start(io, single, true, 'a') == ERR_EXISTS);
     single_stop(io, single);
     CHECK(single_start(io, single, false, 'b') == ERR_MISMATCH);
-    static const uint64_t bits[] = {300, 8 * 4096 + 300}; /* in each copy */
-    for (unsigned i = 0; i < 2; i++) {                    /* each start mends one */
-        CHECK(sim_flip_bit(single->machine, "/meta/identity", bits[i]) == OK);
+    static const char *const copies[] = {"/meta/identity", "/meta/identity-copy"};
+    for (unsigned i = 0; i < 2; i++) { /* each start mends one */
+        AUTO(file) file = NULL;
+        CHECK(sim_flip_bit(single->machine, copies[i], 300) == OK);
         CHECK(single_start(io, single, false, 'a') == OK);
+        CHECK(io_open(io, copies[0], FILE_WRITE, &file) == OK);
+        CHECK(io_lock(io, file) == ERR_LOCKED);
         single_stop(io, single);
     }
     for (unsigned i = 0; i < 2; i++)
-        CHECK(sim_flip_bit(single->machine, "/meta/identity", bits[i]) == OK);
+        CHECK(sim_flip_bit(single->machine, copies[i], 300) == OK);
     CHECK(single_start(io, single, false, 'a') == ERR_CORRUPT);
     CHECK(sim_flip_bit(single->machine, "/meta/identity", 300) == OK);
     kv_memory_world_free(single->stores);

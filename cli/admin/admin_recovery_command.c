@@ -96,11 +96,19 @@ static void print_lost_found(FILE *out, const json_t *rescue)
 {
     bool is_pending = json_is_true(json_object_get(rescue, "pending"));
     bool has_bucket = json_is_string(json_object_get(rescue, "bucket"));
-    if (!is_pending && !has_bucket && count_of(rescue, "not_rescued") == 0)
+    bool ended_early = json_is_true(json_object_get(rescue, "ended_early"));
+    if (!is_pending && !ended_early && !has_bucket && count_of(rescue, "not_rescued") == 0)
         return;
-    fprintf(out, "lost and found: %s; objects: %lld rescued, %lld not rescued%s",
-            is_pending ? "searching" : "done", count_of(rescue, "rescued"),
-            count_of(rescue, "not_rescued"), has_bucket ? "; bucket: " : "");
+    fprintf(out, "lost and found: %s; objects: %lld rescued, ",
+            ended_early  ? "ended early by `accept force`"
+            : is_pending ? "searching"
+                         : "done",
+            count_of(rescue, "rescued"));
+    if (ended_early)
+        fputs("an unknown number", out);
+    else
+        fprintf(out, "%lld", count_of(rescue, "not_rescued"));
+    fputs(has_bucket ? " not rescued; bucket: " : " not rescued", out);
     print_field(out, rescue, "bucket");
     fputc('\n', out);
 }

@@ -93,11 +93,11 @@ static json_t *describe_lost_found(struct io *io, struct node *node)
     struct lost_found_status status;
     if (lost_found_find(io, node, &status) != OK)
         return json_null();
-    return json_pack("{s:b, s:s?, s:o, s:o, s:o}", "pending", (int)status.is_pending, "bucket",
-                     status.bucket[0] != '\0' ? status.bucket : NULL, "rescued",
-                     admin_json_number(status.rescued), "not_rescued",
-                     admin_json_number(status.not_rescued), "no_space",
-                     admin_json_number(status.no_space));
+    return json_pack(
+        "{s:b, s:b, s:s?, s:o, s:o, s:o}", "pending", (int)status.is_pending, "ended_early",
+        (int)status.ended_early, "bucket", status.bucket[0] != '\0' ? status.bucket : NULL,
+        "rescued", admin_json_number(status.rescued), "not_rescued",
+        admin_json_number(status.not_rescued), "no_space", admin_json_number(status.no_space));
 }
 
 static json_t *describe_superseded(struct io *io, struct node *node)

@@ -23,7 +23,8 @@
 
 enum {
     REPORT_VERSION = 1,
-    RECORDS_ID = 0, /* of the coordinator's report */
+    RECORDS_ID = 0,     /* of the coordinator's report */
+    ENDED_EARLY_ID = 4, /* no node has this id (rpc/gateway_id.h) */
     PENDING_MS = 250,
     IDLE_MS = 1000,
     PATHS_BYTES_MAX = 16 << 20,
@@ -165,20 +166,52 @@ static bool records_are_due(const struct progress *progress)
            progress->records.drive_count < progress->wanted.drive_count;
 }
 
+static bool is_searching(const struct progress *progress)
+{
+    return progress->is_merging || progress->next_host != 0 || records_are_due(progress);
+}
+
+static enum err read_ended_early(struct io *io, struct node *node, bool *out_ended_early)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    enum err err =
+        meta_setting_find(io, node_meta_client(node), SETTING_LOST_FOUND, ENDED_EARLY_ID, &value);
+    if (err != ERR_NOT_FOUND)
+        TRY(err);
+    *out_ended_early = value.bytes > 0;
+    return OK;
+}
+
+enum err lost_found_note_acceptance(struct io *io, struct node *node)
+{
+    struct progress progress;
+    bool was_noted = false;
+    TRY(read_own_progress(io, node, &progress));
+    TRY(add_other_hosts(io, node, &progress));
+    TRY(read_ended_early(io, node, &was_noted));
+    if (!progress.holds || is_searching(&progress) == was_noted)
+        return OK;
+    return meta_setting_put(io, node_meta_client(node), SETTING_LOST_FOUND, ENDED_EARLY_ID, NULL,
+                            was_noted ? slice_of(NULL, 0) : SLICE_LITERAL("\1"));
+}
+
 enum err lost_found_find(struct io *io, struct node *node, struct lost_found_status *out_status)
 {
     struct progress progress;
     struct bucket bucket;
     struct bucket_report usage = {0};
+    bool ended_early = false;
     TRY(read_own_progress(io, node, &progress));
     TRY(add_other_hosts(io, node, &progress));
+    if (!progress.holds)
+        TRY(read_ended_early(io, node, &ended_early));
     TRY(rescue_find_bucket(io, node_meta_client(node), &bucket));
     /* The status is needed most while a key range is down. */
     bool is_counted =
         bucket.id == 0 || meta_bucket_usage_find(io, node_meta_client(node), &bucket, &usage) == OK;
     *out_status = (struct lost_found_status){
-        .is_pending = progress.holds && (progress.is_merging || progress.next_host != 0 ||
-                                         records_are_due(&progress) || !is_counted),
+        .is_pending = progress.holds && (is_searching(&progress) || !is_counted),
+        .ended_early = ended_early,
         .rescued = usage.usage.objects,
         .not_rescued = progress.failed,
         .no_space = progress.holds ? progress.postponed : 0,

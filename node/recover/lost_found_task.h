@@ -7,6 +7,8 @@
 /* Its owner is the node. */
 extern const struct task_type LOST_FOUND_TASK;
 enum err lost_found_start(struct io *io, struct node *node, struct kv_provider *kv);
+/* Before the hold is lifted: record whether that ends the search early. */
+enum err lost_found_note_acceptance(struct io *io, struct node *node);
 
 /* The value of SETTING_LOST_FOUND: a finished search of a host's replicas, or of the records. */
 struct search_report {

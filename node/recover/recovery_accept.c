@@ -4,6 +4,7 @@
 #include "base/host_role.h"
 #include "base/mem.h"
 #include "checker.h"
+#include "lost_found_task.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "node/catalog_merge.h"
@@ -91,6 +92,8 @@ static enum err attempt(struct io *io, struct node *node, bool force,
         TRY(force ? checker_keep_due(io, node) : find_objection(io, node, out_objection));
     if (record.holds) /* otherwise an earlier attempt may have lifted it */
         TRY(lost_found_absent_hosts(io, node, HOST_ROLE_META, out_absent));
+    if (record.holds)
+        TRY(lost_found_note_acceptance(io, node));
     out_absent->was_held |= record.holds;
     TRY(meta_recovery_accept(io, meta, &record));
     for (uint32_t i = 0; i < newer->count; i++)

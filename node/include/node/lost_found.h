@@ -11,6 +11,7 @@ struct node;
 struct lost_found_status {
     /* The search for the current recovery state has not finished. Never true without a hold. */
     bool is_pending;
+    bool ended_early;     /* the hold was lifted first, so `not_rescued` is only a lower bound */
     char bucket[64];      /* "": there is none */
     uint64_t rescued;     /* objects in the bucket */
     uint64_t not_rescued; /* found by the last search, but not copied */

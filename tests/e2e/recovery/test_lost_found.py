@@ -86,6 +86,31 @@ def http_status(url):
         return error.code
 
 
+@pytest.mark.full
+def test_a_forced_acceptance_says_that_it_has_ended_the_search(new_server, tmp_path):
+    server = new_server().start()
+    server.client().create_bucket(Bucket="data")
+    backup = back_up(server, tmp_path)
+
+    def recover():
+        destroy_replicas(server)
+        restore(server, backup, "--accept-loss")
+        return server.start()
+
+    def interrupts_search():
+        """A search takes most of a second, which a busy machine can miss."""
+        put(server.client(), "lost", 50_000)
+        status, text = ask(recover(), "POST", "/recovery/accept?force=true")
+        assert status == 200, text
+        return json.loads(text)["lost_found"]["ended_early"]
+
+    assert any(interrupts_search() for _ in range(5))
+    said = admin(server, "recovery")
+    assert "lost and found: ended early by `accept force`" in said and "an unknown number not rescued" in said
+    put(server.client(), "lost", 50_000)
+    assert "lost and found: done" in admin(recover(), "recovery", "accept")
+
+
 def test_records_are_offered_to_root_alone(new_server, tmp_path):
     server = new_server().start()
     s3 = server.client()

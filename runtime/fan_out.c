@@ -52,3 +52,33 @@ enum err fan_out(struct io *io, uint32_t count, uint32_t width, fan_out_fn *fn, 
         return ERR_CANCELED;
     return crew.next == count ? OK : FAIL(ERR_BUSY, "too many fibers");
 }
+
+struct trial {
+    fan_out_try_fn *fn;
+    void *context;
+    uint64_t deadline_ns;
+    uint32_t failed_index;
+    enum err err;
+};
+
+static void try_index(struct io *io, uint32_t index, void *argument)
+{
+    struct trial *trial = argument;
+    if (trial->err != OK)
+        return;
+    (void)io_set_deadline(io, trial->deadline_ns); /* a value, not a result */
+    enum err err = trial->fn(io, index, trial->context);
+    if (err != OK && index < trial->failed_index) {
+        trial->failed_index = index;
+        trial->err = err;
+    }
+}
+
+enum err fan_out_try(struct io *io, uint32_t count, uint32_t width, fan_out_try_fn *fn,
+                     void *context)
+{
+    struct trial trial = {
+        .fn = fn, .context = context, .deadline_ns = io_deadline(io), .failed_index = count};
+    enum err err = fan_out(io, count, width, try_index, &trial);
+    return trial.err != OK ? trial.err : err;
+}

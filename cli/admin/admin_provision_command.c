@@ -6,6 +6,8 @@
 #include "plan_files.h"
 #include "s3/body.h"
 
+enum { APPLY_TIMEOUT_S = 3600 }; /* the server limits each step, of which there can be many */
+
 /* NULL after a line on standard error. */
 static struct provision_plan *read_plan(const char *path, struct provision_source source)
 {
@@ -81,6 +83,7 @@ int admin_provision_apply(struct admin_run *run)
     json_decref(request);
     json_t *response = NULL;
     run->body = slice_of_text(body);
+    run->call_timeout_s = APPLY_TIMEOUT_S;
     int status = admin_ask(run, "POST", "/provision", &response);
     run->body = slice_of(NULL, 0);
     secret_free(body);

@@ -129,10 +129,12 @@ enum err provision_plan_read(struct provision_plan *plan, const struct provision
                              const char *path, char **out_error)
 {
     assert(plan->step_count == 0);
-    struct plan_reader reader = {.plan = plan, .source = source, .paths = json_array()};
+    struct plan_reader reader = {
+        .plan = plan, .source = source, .paths = json_array(), .keys = json_object()};
     enum err err = read_file(&reader, path);
     yaml_tree_deinit(&reader.tree);
     json_decref(reader.paths);
+    json_decref(reader.keys);
     mem_free(reader.item);
     return err == OK ? OK : report(reader.error, out_error);
 }

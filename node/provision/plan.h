@@ -8,9 +8,11 @@
 #include <jansson.h>
 
 enum {
-    PROVISION_FILE_BYTES_MAX = 1 << 20,
+    PROVISION_FILE_BYTES_MAX = 3 << 20,
     PROVISION_INPUT_BYTES_MAX = 4 << 20, /* of the file and all that it refers to */
-    PROVISION_STEPS_MAX = 20000,
+    PROVISION_STEPS_MAX = 65536,
+    /* Users, or grants, that are handled at a time, so that they share commits and round trips. */
+    PROVISION_AT_ONCE = 64,
 };
 
 enum step_kind {

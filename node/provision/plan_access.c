@@ -166,13 +166,13 @@ static enum err add_key(struct plan_reader *reader, const struct tree_node *node
         return reader_fail(reader, node,
                            "access_key must have 3 to 128 printable characters other than space, "
                            "'/', ',' and '=', and secret_key " SECRET_KEY_RULE);
-    for (uint32_t i = 0; i < reader->plan->step_count; i++) {
-        const struct provision_step *other = &reader->plan->steps[i];
-        if (other->kind == STEP_KEY && strcmp(other->name, access_key) == 0)
-            return reader_fail(reader, node, "the access key %s is already declared at %s",
-                               access_key, other->origin);
-    }
+    const char *other = json_string_value(json_object_get(reader->keys, access_key));
+    if (other != NULL)
+        return reader_fail(reader, node, "the access key %s is already declared at %s", access_key,
+                           other);
     TRY(reader_add_step(reader, STEP_KEY, node, &step));
+    (void)json_object_set_new_nocheck(reader->keys, access_key, /* fails only without memory */
+                                      json_string_nocheck(step->origin));
     mem_free(step->name);
     mem_free(step->subject);
     step->name = mem_format("%s", access_key);

@@ -18,7 +18,7 @@ static char *bundle_key(enum input_kind kind, const char *name)
 /* Returns the cause of a failure, or NULL. */
 static const char *read_document(const char *path, struct bytes *out)
 {
-    static_assert(PROVISION_FILE_BYTES_MAX == 1 << 20, "the message names the limit");
+    static_assert(PROVISION_FILE_BYTES_MAX == 3 << 20, "the message names the limit");
     FILE *file = fopen(path, "re");
     if (file == NULL)
         return strerror(errno);
@@ -27,7 +27,7 @@ static const char *read_document(const char *path, struct bytes *out)
         bytes_append(out, slice_of(piece, fread(piece, 1, sizeof piece, file)));
     const char *cause = ferror(file) ? strerror(errno) : NULL;
     (void)fclose(file); /* it was only read */
-    return out->overflow ? "the file exceeds 1 MiB" : cause;
+    return out->overflow ? "the file exceeds 3 MiB" : cause;
 }
 
 static enum err read_path(enum input_kind kind, const char *path, struct bytes *out,
@@ -97,7 +97,7 @@ static enum err read_bundled(void *bundle, enum input_kind kind, const char *nam
     if (base64 == NULL ||
         text_parse_base64(slice_of_text(base64), (uint8_t *)decoded, room, &bytes) != OK ||
         bytes > PROVISION_FILE_BYTES_MAX) {
-        *out_cause = mem_format("the request lacks '%s' as base64 of at most 1 MiB", key);
+        *out_cause = mem_format("the request lacks '%s' as base64 of at most 3 MiB", key);
         return ERR_INVALID;
     }
     bytes_append(out, slice_of(decoded, bytes));

@@ -12,6 +12,7 @@ struct plan_reader {
     struct yaml_tree tree;
     const struct tree_node *root;
     json_t *paths; /* an array that owns the file names of the tree */
+    json_t *keys;  /* maps each access key to the origin of its step */
     size_t input_bytes;
     /* What is being read: "bucket", "photos", "cors". Each can be NULL. */
     const char *noun, *name, *setting;

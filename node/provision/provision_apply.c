@@ -7,6 +7,7 @@
 #include "meta/bucket_lookup.h"
 #include "provision_history.h"
 #include "provision_step.h"
+#include "runtime/fan_out.h"
 #include "s3/json_fields.h"
 
 #define STEP_TIMEOUT_NS (10 * IO_NS_PER_S)
@@ -23,6 +24,8 @@ struct job {
     const struct provision_step *steps;
     uint32_t step_count;
     struct provision_report *report;
+    json_t *changes; /* an array; it and `error` go to the report in the order of the plan */
+    char *error;
     bool differs;           /* a step was found not to be current */
     bool only_protects;     /* of an item that was skipped; see protect */
     uint32_t initial_kinds; /* of the latest STEP_BUCKET */
@@ -36,22 +39,24 @@ void provision_report_deinit(struct provision_report *report)
     provision_ledger_deinit(&report->ledger);
 }
 
-static void add_line(struct provision_report *report, const char *change, bool is_made)
+static void add_lines(struct provision_report *report, const json_t *changes)
 {
-    if (is_made)
-        log_info("provision: %s", change);
-    if (report->changes == NULL)
-        report->changes = json_array();
-    if (report->change_count++ < PROVISION_CHANGES_LISTED_MAX)
-        (void)json_array_append_new(report->changes, json_string(change)); /* only memory */
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        if (report->changes == NULL)
+            report->changes = json_array();
+        if (report->change_count++ < PROVISION_CHANGES_LISTED_MAX)
+            (void)json_array_append(report->changes, json_array_get(changes, i)); /* only memory */
+    }
 }
 
-static void add_change(struct provision_report *report, const struct provision_step *step,
-                       enum step_state state, enum pass pass)
+static void add_change(struct job *job, const struct provision_step *step, enum step_state state,
+                       enum pass pass)
 {
     AUTO_STRING change =
         mem_format("%s %s", state == STEP_MISSING ? "add" : "change", step->subject);
-    add_line(report, change, pass == PASS_APPLY);
+    if (pass == PASS_APPLY)
+        log_info("provision: %s", change);
+    (void)json_array_append_new(job->changes, json_string(change)); /* only memory */
 }
 
 static enum err apply_step(struct step_run *run)
@@ -87,7 +92,7 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
         TRY(check_unclaimed(run));
     if (state == STEP_CURRENT && pass == PASS_APPLY && run->step->kind == STEP_BUCKET_CONFIG &&
         (job->initial_kinds & BUCKET_CONFIG_BIT(run->step->config)) != 0)
-        add_change(job->report, run->step, STEP_MISSING, pass);
+        add_change(job, run->step, STEP_MISSING, pass);
     if (state == STEP_CURRENT)
         return pass == PASS_APPLY ? provision_history_record(run) : OK;
     job->differs = true;
@@ -104,11 +109,11 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
         return check_unclaimed(run);
     if (err != OK)
         return err == ERR_EXISTS ? OK : err;
-    add_change(job->report, run->step, state, pass);
+    add_change(job, run->step, state, pass);
     return pass == PASS_APPLY ? provision_history_record(run) : OK;
 }
 
-/* Fails as `provision_classify`, and then sets the error of the report. */
+/* Fails as `provision_classify`, and then sets the error of the job. */
 static enum err run_pass(struct io *io, struct job *job, enum pass pass)
 {
     for (uint32_t i = 0; i < job->step_count; i++) {
@@ -131,7 +136,7 @@ static enum err run_pass(struct io *io, struct job *job, enum pass pass)
             cause = mem_format("%s", provision_classify(err) != ERR_INVALID
                                          ? "the metadata is unavailable or busy"
                                          : err_text(err));
-        job->report->error = mem_format("%s: %s: %s", step->origin, step->subject, cause);
+        job->error = mem_format("%s: %s: %s", step->origin, step->subject, cause);
         return provision_classify(err);
     }
     return OK;
@@ -149,17 +154,14 @@ static enum err try_item(struct io *io, struct job *job, json_t *uses)
         const char *used = json_object_iter_key(at);
         if (json_object_get(job->report->skipped, used) == NULL)
             continue;
-        job->report->error =
-            mem_format("%s: it needs %s, which was skipped", job->steps[0].origin, used);
+        job->error = mem_format("%s: it needs %s, which was skipped", job->steps[0].origin, used);
         return ERR_INVALID;
     }
     return run_pass(io, job, PASS_APPLY);
 }
 
-/* Takes the error of the report. */
-static void skip(struct provision_report *report, const char *item)
+static void skip(struct provision_report *report, const char *item, const char *error)
 {
-    AUTO_STRING error = TAKE(report->error);
     log_error("provision: skipped %s: %s", item, error);
     if (report->skipped == NULL)
         report->skipped = json_object();
@@ -168,7 +170,7 @@ static void skip(struct provision_report *report, const char *item)
 
 /* A slip in one line must not cancel a protection in another. So a skipped item still disables its
  * user, replaces the secret of its key, and turns on the encryption of its bucket. */
-static enum err protect(struct io *io, const struct job *skipped)
+static enum err protect(struct io *io, struct job *skipped)
 {
     json_auto_t *disabling = json_pack("{s:b}", "disabled", true);
     bool has_bucket = false; /* it exists, and is no tenant's */
@@ -187,49 +189,139 @@ static enum err protect(struct io *io, const struct job *skipped)
                           .steps = &step,
                           .step_count = 1,
                           .report = skipped->report,
+                          .changes = skipped->changes,
                           .only_protects = !is_bucket};
         enum err err = run_pass(io, &job, is_bucket ? PASS_CHECK : PASS_APPLY);
-        if (err == ERR_BUSY)
+        if (err == ERR_BUSY) {
+            skipped->error = job.error;
             return err;
+        }
         has_bucket |= is_bucket && err == OK && !job.differs;
-        mem_free(TAKE(job.report->error)); /* the item's conflict is reported */
+        mem_free(job.error); /* the item's conflict is reported */
     }
     return OK;
 }
 
 static enum err apply_or_skip(struct io *io, struct job *job, json_t *uses)
 {
-    struct provision_report *report = job->report;
-    const char *item = job->steps[0].item;
     enum err err = try_item(io, job, uses);
     uint64_t until_ns = io_now_ns(io) + CONTENTION_NS;
     while (err == ERR_PRECONDITION && io_now_ns(io) < until_ns) {
         TRY(io_sleep_ms(io, RETRY_MS));
-        mem_free(TAKE(report->error));
+        mem_free(TAKE(job->error));
         err = try_item(io, job, uses);
     }
     if (err == OK || err == ERR_BUSY)
         return err;
-    AUTO_STRING error = TAKE(report->error);
+    AUTO_STRING error = TAKE(job->error);
     TRY(protect(io, job));
-    report->error = TAKE(error);
-    skip(report, item);
+    skip(job->report, job->steps[0].item, error);
     return OK;
 }
 
-static enum err apply_each(struct io *io, struct node *node, const struct provision_plan *plan,
-                           struct provision_report *report)
+/* How many of the steps belong to the item of the first. */
+static uint32_t item_length(const struct provision_step *steps, uint32_t count)
 {
-    for (uint32_t first = 0, end = 0; first < plan->step_count; first = end) {
-        const char *item = plan->steps[first].item;
-        while (end < plan->step_count && strcmp(plan->steps[end].item, item) == 0)
-            end++;
-        struct job job = {.node = node,
-                          .steps = &plan->steps[first],
-                          .step_count = end - first,
-                          .report = report};
-        if (json_object_get(report->skipped, item) == NULL)
-            TRY(apply_or_skip(io, &job, json_object_get(plan->uses, item)));
+    uint32_t length = 0;
+    while (length < count && strcmp(steps[length].item, steps[0].item) == 0)
+        length++;
+    return length;
+}
+
+static enum err apply_each(struct io *io, struct job *job, json_t *uses)
+{
+    const struct provision_step *end = job->steps + job->step_count;
+    for (; job->steps < end; job->steps += job->step_count) {
+        const char *item = job->steps[0].item;
+        job->step_count = item_length(job->steps, (uint32_t)(end - job->steps));
+        if (json_object_get(job->report->skipped, item) == NULL)
+            TRY(apply_or_skip(io, job, json_object_get(uses, item)));
+    }
+    return OK;
+}
+
+/* --- many users at a time --- */
+
+/* Jobs that do not depend on each other: users with their keys, or else a single item. */
+struct batch {
+    const struct provision_plan *plan;
+    enum pass pass;
+    bool skips_conflicts; /* PROVISION_EACH, which makes its own passes */
+    struct job jobs[PROVISION_AT_ONCE];
+    uint32_t count;
+};
+
+/* The length of the item that begins at `first`, or 0 unless it has a step of that kind. */
+static uint32_t item_length_if(const struct provision_plan *plan, uint32_t first,
+                               enum step_kind kind)
+{
+    uint32_t length = item_length(plan->steps + first, plan->step_count - first);
+    for (uint32_t i = first; i < first + length; i++) {
+        if (plan->steps[i].kind == kind)
+            return length;
+    }
+    return 0;
+}
+
+/* The number of steps of the user that begins at `first` and of its keys; 0: it is no user. */
+static uint32_t user_length(const struct provision_plan *plan, uint32_t first)
+{
+    uint32_t length = 0;
+    for (uint32_t more = item_length_if(plan, first, STEP_USER); more > 0;
+         more = item_length_if(plan, first + length, STEP_KEY))
+        length += more;
+    return length;
+}
+
+/* Returns the first step that it has not taken. */
+static uint32_t fill_batch(struct batch *batch, struct job job, uint32_t first)
+{
+    const struct provision_plan *plan = batch->plan;
+    bool has_users = user_length(plan, first) > 0;
+    for (batch->count = 0; batch->count < (has_users ? PROVISION_AT_ONCE : 1);) {
+        job.steps = plan->steps + first;
+        job.step_count =
+            has_users ? user_length(plan, first) : item_length(job.steps, plan->step_count - first);
+        if (job.step_count == 0)
+            break;
+        job.changes = json_array();
+        batch->jobs[batch->count++] = job;
+        first += job.step_count;
+    }
+    return first;
+}
+
+static enum err run_job(struct io *io, uint32_t index, void *context)
+{
+    struct batch *batch = context;
+    struct job *job = &batch->jobs[index];
+    return batch->skips_conflicts ? apply_each(io, job, batch->plan->uses)
+                                  : run_pass(io, job, batch->pass);
+}
+
+static void report_batch(struct batch *batch, struct provision_report *report)
+{
+    for (uint32_t i = 0; i < batch->count; i++) {
+        json_auto_t *changes = batch->jobs[i].changes;
+        AUTO_STRING error = batch->jobs[i].error;
+        add_lines(report, changes);
+        if (report->error == NULL)
+            report->error = TAKE(error);
+    }
+}
+
+/* Fails as run_pass, and then sets the error of the report. */
+static enum err run_plan(struct io *io, struct node *node, struct batch *batch,
+                         struct provision_report *report)
+{
+    for (uint32_t first = 0; first < batch->plan->step_count;) {
+        first = fill_batch(batch, (struct job){.node = node, .report = report}, first);
+        enum err err = fan_out_try(io, batch->count, PROVISION_AT_ONCE, run_job, batch);
+        report_batch(batch, report);
+        if (err != OK && report->error == NULL)
+            report->error = mem_format("the server is busy or is stopping");
+        if (err != OK)
+            return provision_classify(err);
     }
     return OK;
 }
@@ -249,7 +341,8 @@ static enum err result_of_ledger(struct provision_report *report, enum provision
         return ERR_BUSY;
     if (mode != PROVISION_EACH)
         return ERR_INVALID;
-    skip(report, "withdrawals");
+    AUTO_STRING error = TAKE(report->error);
+    skip(report, "withdrawals", error);
     return OK;
 }
 
@@ -266,21 +359,25 @@ static enum err withdraw(struct io *io, struct node *node, enum provision_mode m
     json_auto_t *changes = json_array();
     enum err err = provision_ledger_settle(io, node, &report->ledger, mode == PROVISION_PREVIEW,
                                            report->skipped, changes);
-    for (size_t i = 0; i < json_array_size(changes); i++)
-        add_line(report, json_string_value(json_array_get(changes, i)), mode != PROVISION_PREVIEW);
+    for (size_t i = 0; mode != PROVISION_PREVIEW && i < json_array_size(changes); i++)
+        log_info("provision: %s", json_string_value(json_array_get(changes, i)));
+    add_lines(report, changes);
     return result_of_ledger(report, mode, err);
 }
 
 /* --- the plan --- */
 
-static enum err apply_all(struct io *io, struct node *node, const struct provision_plan *plan,
-                          enum provision_mode mode, struct provision_report *report)
+static enum err apply_plan(struct io *io, struct node *node, const struct provision_plan *plan,
+                           enum provision_mode mode, struct provision_report *report)
 {
-    struct job job = {
-        .node = node, .steps = plan->steps, .step_count = plan->step_count, .report = report};
-    TRY(run_pass(io, &job, mode == PROVISION_PREVIEW ? PASS_PREVIEW : PASS_CHECK));
+    struct batch batch = {.plan = plan,
+                          .pass = mode == PROVISION_PREVIEW ? PASS_PREVIEW : PASS_CHECK,
+                          .skips_conflicts = mode == PROVISION_EACH};
+    if (mode != PROVISION_EACH)
+        TRY(run_plan(io, node, &batch, report));
     TRY(open_ledger(io, node, mode, report));
-    return mode == PROVISION_ALL ? run_pass(io, &job, PASS_APPLY) : OK;
+    batch.pass = PASS_APPLY;
+    return mode != PROVISION_PREVIEW ? run_plan(io, node, &batch, report) : OK;
 }
 
 enum err provision_apply(struct io *io, struct node *node, const struct provision_plan *plan,
@@ -288,10 +385,7 @@ enum err provision_apply(struct io *io, struct node *node, const struct provisio
 {
     assert(report->error == NULL);
     provision_ledger_init(&report->ledger, plan);
-    if (mode == PROVISION_EACH)
-        TRY(open_ledger(io, node, mode, report));
-    enum err err = mode == PROVISION_EACH ? apply_each(io, node, plan, report)
-                                          : apply_all(io, node, plan, mode, report);
+    enum err err = apply_plan(io, node, plan, mode, report);
     TRY(err == ERR_PRECONDITION ? ERR_BUSY : err);
     return withdraw(io, node, mode, report);
 }

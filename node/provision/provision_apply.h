@@ -4,7 +4,10 @@
  * nothing (I72). A step writes only if its value differs from the stored one, and no step removes a
  * bucket, object, user or key. Applying a plan again, or on several hosts at once, is therefore
  * safe, and completes an attempt that was interrupted. Afterwards, the access that the file has
- * granted before and no longer declares is withdrawn (provision_ledger.h). */
+ * granted before and no longer declares is withdrawn (provision_ledger.h).
+ *
+ * Items are applied in the order of the plan, except that PROVISION_AT_ONCE users are applied at a
+ * time, each before its keys. The report has the order of the plan. */
 #pragma once
 #include "node/node.h"
 #include "plan.h"

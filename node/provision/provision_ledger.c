@@ -16,6 +16,7 @@
 #include "policy_terms.h"
 #include "provision_withdraw.h"
 #include "runtime/deadline.h"
+#include "runtime/fan_out.h"
 #include "s3/json_fields.h"
 #include "s3/policy_dialect.h"
 #include "s3/statement.h"
@@ -33,7 +34,7 @@ struct ledger_run {
     const json_t *skipped;
     json_t *subjects; /* these two are filled by note_grant */
     json_t *others;   /* maps a holder_key to what other files have recorded */
-    const char *kind; /* for settle_grant */
+    const char *kind; /* the only one to visit, or NULL */
     bool is_current;  /* false: another version of the file is in force */
 };
 
@@ -88,33 +89,86 @@ static enum err save_grant(struct ledger_run *run, struct provision_record *reco
 
 typedef enum err grant_fn(struct ledger_run *run, struct provision_record *record);
 
+/* Grants of different subjects, which are visited at the same time. */
+struct visits {
+    grant_fn *visit;
+    json_t *subjects; /* as its keys */
+    uint32_t count;
+    struct grant_visit {
+        struct ledger_run run; /* a copy, with changes of its own */
+        struct provision_record record;
+        enum err err;
+    } of[PROVISION_AT_ONCE];
+    enum err refusal; /* the last failure that does not pass */
+};
+
+static enum err visit_one(struct io *io, uint32_t index, void *context)
+{
+    SCOPED_DETACHED_TIMEOUT(io, GRANT_TIMEOUT_NS);
+    struct visits *visits = context;
+    struct grant_visit *one = &visits->of[index];
+    one->err = visits->visit(&one->run, &one->record);
+    return one->err == OK || provision_classify(one->err) == ERR_INVALID ? OK : one->err;
+}
+
+/* Make the visits, and take over their results in order. */
+static enum err make_visits(struct ledger_run *run, struct visits *visits)
+{
+    enum err err = fan_out_try(run->io, visits->count, PROVISION_AT_ONCE, visit_one, visits);
+    for (uint32_t i = 0; i < visits->count; i++) {
+        struct grant_visit *one = &visits->of[i];
+        AUTO_VALUE(provision_record) record = one->record;
+        json_auto_t *changes = one->run.withdrawal.changes;
+        (void)json_array_extend(run->withdrawal.changes, changes); /* it can be NULL */
+        run->is_current &= one->run.is_current;
+        if (one->err == OK)
+            continue;
+        const char *cause = one->run.withdrawal.editor.cause;
+        AUTO_STRING subject = grant_subject(record.value);
+        mem_free(run->ledger->cause);
+        run->ledger->cause =
+            mem_format("%s: %s", subject, cause[0] != '\0' ? cause : err_text(one->err));
+        visits->refusal = one->err;
+    }
+    visits->count = 0;
+    (void)json_object_clear(visits->subjects);
+    return err;
+}
+
+static enum err add_visit(struct ledger_run *run, struct visits *visits, struct slice name,
+                          struct slice stored)
+{
+    AUTO_VALUE(provision_record) record = {0};
+    provision_record_init(&record, name, stored);
+    if (run->kind != NULL && !grant_is(record.value, run->kind))
+        return OK;
+    AUTO_STRING subject = grant_subject(record.value);
+    if (visits->count == PROVISION_AT_ONCE || json_object_get(visits->subjects, subject) != NULL)
+        TRY(make_visits(run, visits));
+    (void)json_object_set_new_nocheck(visits->subjects, subject, json_true());
+    struct grant_visit *one = &visits->of[visits->count++];
+    *one = (struct grant_visit){.run = *run, .record = record};
+    one->run.withdrawal.changes = json_array();
+    record = (struct provision_record){0};
+    return OK;
+}
+
 static enum err visit_grants(struct ledger_run *run, grant_fn *visit)
 {
     AUTO_VALUE(access_iterator)
     records = {.client = node_meta_client(run->node),
                .kind = ACCESS_TENANCY,
                .after = SLICE_LITERAL(GRANT_PREFIX)};
-    enum err result = OK;
+    json_auto_t *subjects = json_object();
+    AUTO_FREE struct visits *visits = mem_new(struct visits);
+    visits->visit = visit;
+    visits->subjects = subjects;
     while (
         WITH_DETACHED_TIMEOUT(run->io, GRANT_TIMEOUT_NS, access_iterator_next(run->io, &records)) &&
-        slice_starts_with(records.name, SLICE_LITERAL(GRANT_PREFIX))) {
-        SCOPED_DETACHED_TIMEOUT(run->io, GRANT_TIMEOUT_NS);
-        AUTO_VALUE(provision_record) record = {0};
-        provision_record_init(&record, records.name, records.value);
-        AUTO_STRING subject = grant_subject(record.value);
-        run->withdrawal.editor.cause[0] = '\0';
-        enum err err = visit(run, &record);
-        if (err == OK)
-            continue;
-        const char *cause = run->withdrawal.editor.cause;
-        mem_free(run->ledger->cause);
-        run->ledger->cause =
-            mem_format("%s: %s", subject, cause[0] != '\0' ? cause : err_text(err));
-        if (provision_classify(err) != ERR_INVALID)
-            return err;
-        result = err;
-    }
-    return records.err != OK ? records.err : result;
+        slice_starts_with(records.name, SLICE_LITERAL(GRANT_PREFIX)))
+        TRY(add_visit(run, visits, records.name, records.value));
+    TRY(make_visits(run, visits));
+    return records.err != OK ? records.err : visits->refusal;
 }
 
 /* --- recording --- */
@@ -229,18 +283,35 @@ static enum err record_grant(struct ledger_run *run, const char *subject, const 
     return save_grant(run, &record);
 }
 
+struct recording {
+    const struct ledger_run *run;
+    void *next; /* an iterator over the declared grants */
+    bool adopts;
+};
+
+static enum err record_next(struct io *io, uint32_t index, void *context)
+{
+    (void)io, (void)index;
+    struct recording *recording = context;
+    struct ledger_run run = *recording->run;
+    void *at = recording->next;
+    const char *subject = json_object_iter_key(at);
+    recording->next = json_object_iter_next(run.ledger->declared, at);
+    return record_grant(&run, subject, json_object_iter_value(at),
+                        recording->adopts && json_object_get(run.subjects, subject) == NULL);
+}
+
 static enum err record_grants(struct ledger_run *run, bool adopts)
 {
     json_auto_t *recorded = json_object();
     json_auto_t *others = json_object();
-    const char *subject;
-    json_t *grant;
+    json_t *declared = run->ledger->declared;
+    struct recording recording = {run, json_object_iter(declared), adopts};
     run->subjects = recorded;
     run->others = others;
     TRY(visit_grants(run, note_grant));
-    json_object_foreach(run->ledger->declared, subject, grant) TRY(
-        record_grant(run, subject, grant, adopts && json_object_get(recorded, subject) == NULL));
-    return OK;
+    return fan_out_try(run->io, (uint32_t)json_object_size(declared), PROVISION_AT_ONCE,
+                       record_next, &recording);
 }
 
 static enum err finish_adoption(struct ledger_run *run)
@@ -409,8 +480,6 @@ static enum err settle_grant(struct ledger_run *run, struct provision_record *re
     json_t *value = record->value;
     const json_t *grant = find_declared(run, value);
     bool is_own = false;
-    if (!grant_is(value, run->kind))
-        return OK;
     TRY(may_withdraw(run, value, &is_own));
     if (grant != NULL && json_object_get(value, "state") != NULL)
         TRY(enable(run, value, grant));

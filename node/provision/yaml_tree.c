@@ -127,12 +127,12 @@ static enum err read_scalar(struct builder *builder, struct tree_node **out_node
 
 static enum err add_item(struct builder *builder, struct tree_node *node, struct tree_item item)
 {
-    static_assert(TREE_ITEMS_MAX == 4096, "the message names the limit");
+    static_assert(TREE_ITEMS_MAX == 16384, "the message names the limit");
     node->weight += item.value->weight + (item.key != NULL ? item.key->weight : 0);
     if (node->height <= item.value->height)
         node->height = item.value->height + 1;
     if (node->count == TREE_ITEMS_MAX)
-        return fail_here(builder, "a list or mapping has more than 4096 entries");
+        return fail_here(builder, "a list or mapping has more than 16384 entries");
     if (node->weight > TREE_WEIGHT_MAX || node->height > TREE_DEPTH_MAX)
         return fail_here(builder, "the aliases make the document too large or too deep");
     if ((node->count & (node->count - 1)) == 0) /* full at each power of two */

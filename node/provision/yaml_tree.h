@@ -8,7 +8,7 @@
 
 enum {
     TREE_DEPTH_MAX = 15,
-    TREE_ITEMS_MAX = 4096,     /* of one list or mapping */
+    TREE_ITEMS_MAX = 16384,    /* of one list or mapping */
     TREE_WEIGHT_MAX = 4 << 20, /* nodes and bytes of text, with every alias expanded */
 };
 

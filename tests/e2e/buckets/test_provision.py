@@ -208,7 +208,7 @@ def test_lint_finds_typos_without_the_secrets(running, tmp_path):
     [
         (["--buckets", "good,Bad"], "--buckets: bucket Bad: a bucket name has"),
         (["--provision", "absent.yaml"], "cannot read absent.yaml: No such file"),
-        (["--provision", "/dev/zero"], "exceeds 1 MiB"),
+        (["--provision", "/dev/zero"], "exceeds 3 MiB"),
     ],
 )
 def test_invalid_flags_are_refused_before_a_drive_is_touched(new_server, flags, message):

@@ -12,7 +12,7 @@ shale_headers(meta_headers
             meta/lost_found_bucket.h meta/witness.h meta/open_files.h meta/paths.h
             meta/event_streams.h meta/install.h meta/key_copies.h
             meta/lifecycle_schedule.h meta/range_tasks.h meta/range_work.h
-            meta/iterators.h meta/log_tail.h meta/superseded.h
+            meta/iterators.h meta/list_details.h meta/log_tail.h meta/superseded.h
             meta/current_voters.h meta/planned_stops.h
             meta/append.h meta/prefix_rename.h meta/rename.h meta/unchanged.h
             meta/bucket_snapshots.h meta/replication.h meta/replication_receive.h

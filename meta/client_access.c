@@ -3,6 +3,7 @@
 #include "base/encode.h"
 #include "base/hmac.h"
 #include "calls.h"
+#include "meta/features.h"
 #include "meta/key_options.h"
 #include "meta/secrets.h"
 #include "query_access.h"
@@ -146,6 +147,20 @@ enum err client_key_owner(struct slice record, struct slice *out_user, uint64_t 
     return OK;
 }
 
+static enum err identity_of_key(struct slice access_key, const struct key_record *key,
+                                struct identity *out_identity)
+{
+    if (key->user.bytes >= sizeof out_identity->user ||
+        key->secret.bytes >= META_SECRET_TEXT_BYTES ||
+        access_key.bytes >= sizeof out_identity->access_key)
+        return FAIL(ERR_CORRUPT, "invalid access key record");
+    *out_identity = (struct identity){.id = key->id, .user_id = key->user_id};
+    memcpy(out_identity->access_key, access_key.data, access_key.bytes);
+    memcpy(out_identity->secret_key, key->secret.data, key->secret.bytes);
+    memcpy(out_identity->user, key->user.data, key->user.bytes);
+    return OK;
+}
+
 enum err client_access_key(struct io *io, struct meta_client *client, struct slice access_key,
                            struct identity *out_identity)
 {
@@ -153,14 +168,7 @@ enum err client_access_key(struct io *io, struct meta_client *client, struct sli
     struct key_record key;
     TRY(meta_access_find(io, client, ACCESS_KEY, access_key, &value));
     TRY(decode_key(bytes_slice(&value), &key));
-    if (key.user.bytes >= sizeof out_identity->user || key.secret.bytes >= META_SECRET_TEXT_BYTES ||
-        access_key.bytes >= sizeof out_identity->access_key)
-        return FAIL(ERR_CORRUPT, "invalid access key record");
-    *out_identity = (struct identity){.id = key.id, .user_id = key.user_id};
-    memcpy(out_identity->access_key, access_key.data, access_key.bytes);
-    memcpy(out_identity->secret_key, key.secret.data, key.secret.bytes);
-    memcpy(out_identity->user, key.user.data, key.user.bytes);
-    return OK;
+    return identity_of_key(access_key, &key, out_identity);
 }
 
 enum err meta_key_options_find(struct io *io, struct meta_client *client,
@@ -183,6 +191,40 @@ enum err meta_access_list(struct io *io, struct meta_client *client, enum access
     struct access_list_query query = {.kind = kind, .after = after};
     TRY(client_query(io, client, &access_list_query, &query));
     *out_page = query.page;
+    return OK;
+}
+
+enum err meta_key_list(struct io *io, struct meta_client *client, struct slice after,
+                       struct access_page **out_page)
+{
+    enum err err = client_require_level(io, client, FEATURE_LIST_DETAILS);
+    TRY(err == ERR_UNSUPPORTED ? OK : err);
+    struct access_list_query query = {
+        .kind = ACCESS_KEY, .after = after, .with_options = err == OK};
+    TRY(client_query(io, client, &access_list_query, &query));
+    *out_page = query.page;
+    return OK;
+}
+
+struct slice listed_key_user(const struct access_record *listed)
+{
+    return slice_first(listed->value, slice_find(listed->value, '\0'));
+}
+
+enum err meta_listed_key_read(struct io *io, struct meta_client *client,
+                              const struct access_record *listed, struct identity *out_key,
+                              struct bytes *out_options)
+{
+    AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    struct key_record key;
+    bool has_only_user = listed_key_user(listed).bytes == listed->value.bytes;
+    if (has_only_user)
+        TRY(meta_access_find(io, client, ACCESS_KEY, listed->name, &stored));
+    TRY(decode_key(has_only_user ? bytes_slice(&stored) : listed->value, &key));
+    key.secret.bytes = 0;
+    TRY(identity_of_key(listed->name, &key, out_key));
+    if (key.options.bytes > 0)
+        bytes_append(out_options, key.options);
     return OK;
 }
 

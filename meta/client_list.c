@@ -5,9 +5,11 @@
  * keys on both sides of a bound. The listing therefore continues behind such a prefix (I97). */
 #include "client_core.h"
 #include "install_calls.h"
+#include "list_builder.h"
 #include "list_prefix.h"
 #include "meta/best_effort_list.h"
 #include "meta/bucket_snapshots.h"
+#include "meta/features.h"
 #include "meta/open_files.h"
 #include "query_bucket.h"
 #include "query_object.h"
@@ -41,27 +43,17 @@ static void set_first(struct key_bound *bound, const struct list_query *query)
                                             slice_compare(after, prefix) > 0 ? after : prefix});
 }
 
-/* The entries of `first`, followed by `count` entries of `second`. */
+/* The entries of `first`, followed by `count` entries of `second`, as far as their details fit. */
 static struct list_page *join_pages(const struct list_page *first, const struct list_page *second,
                                     uint32_t count)
 {
-    uint32_t total = first->count + count;
-    size_t key_bytes = 0;
-    for (uint32_t i = 0; i < total; i++)
-        key_bytes +=
-            (i < first->count ? first->entries[i] : second->entries[i - first->count]).key.bytes;
-    struct list_page *page = mem_alloc(sizeof *page + total * sizeof *page->entries + key_bytes);
-    *page = (struct list_page){.entries = (struct list_entry *)(page + 1),
-                               .count = total,
-                               .truncated = second->truncated || count < second->count};
-    uint8_t *keys = (uint8_t *)(page->entries + total);
-    for (uint32_t i = 0; i < total; i++) {
-        struct list_entry *entry = &page->entries[i];
-        *entry = i < first->count ? first->entries[i] : second->entries[i - first->count];
-        entry->key.data = memcpy(keys, entry->key.data, entry->key.bytes);
-        keys += entry->key.bytes;
-    }
-    return page;
+    AUTO_VALUE(list_builder) builder = list_builder_empty();
+    uint32_t taken = 0;
+    for (uint32_t i = 0; i < first->count; i++)
+        list_add_copy(&builder, &first->entries[i]);
+    while (taken < count && !list_is_full(&builder))
+        list_add_copy(&builder, &second->entries[taken++]);
+    return list_build(&builder, second->truncated || taken < second->count);
 }
 
 enum err client_list_in(struct io *io, struct meta_client *client, const struct key_range *range,
@@ -177,6 +169,7 @@ static enum err list_snapshot(struct io *io, struct meta_client *client,
         TRY(list(io, client, LIST_SNAPSHOT, &rest, NULL, &more));
         continues = more->count > 0 && more->entries[more->count - 1].change == KEY_SKIPPED;
         page = join_pages(before, more, more->count - continues);
+        continues &= page->count + 1 == before->count + more->count; /* all have fitted */
         if (continues) {
             key_bound_set(&after, (struct key_position){.key = more->entries[more->count - 1].key});
             rest.after = key_bound_position(&after).key;
@@ -187,11 +180,58 @@ static enum err list_snapshot(struct io *io, struct meta_client *client,
     return OK;
 }
 
+/* `subject` is LIST_OBJECTS or LIST_VERSIONS, here and in the next two. */
+static enum err list_page_of(struct io *io, struct meta_client *client, enum list_subject subject,
+                             const struct list_query *query, struct list_page **out_page)
+{
+    return subject == LIST_OBJECTS && query->snapshot != 0
+               ? list_snapshot(io, client, query, out_page)
+               : list(io, client, subject, query, NULL, out_page);
+}
+
+static enum err add_looked_up(struct io *io, struct meta_client *client, enum list_subject subject,
+                              const struct list_query *query, const struct list_entry *entry,
+                              struct list_builder *builder)
+{
+    AUTO(object) object = NULL;
+    struct version_ref ref = {.choice = VERSION_CURRENT};
+    if (subject == LIST_VERSIONS)
+        ref = entry->has_id ? (struct version_ref){VERSION_STAMPED, entry->stamp}
+                            : (struct version_ref){VERSION_NULL, 0};
+    else if (query->snapshot != 0)
+        ref = (struct version_ref){VERSION_IN_SNAPSHOT, query->snapshot};
+    if (subject == LIST_OBJECTS || !(entry->is_prefix || entry->is_marker)) {
+        enum err err =
+            meta_version_find(io, client, query->bucket_id, entry->key, &ref, false, &object);
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+    }
+    list_add_found(builder, entry, object);
+    return OK;
+}
+
+/* A host of an earlier release may have to answer, and cannot list details (I30). */
+static enum err list_at_level(struct io *io, struct meta_client *client, enum list_subject subject,
+                              const struct list_query *query, struct list_page **out_page)
+{
+    enum err err =
+        query->with_details ? client_require_level(io, client, FEATURE_LIST_DETAILS) : OK;
+    if (err != ERR_UNSUPPORTED)
+        return err == OK ? list_page_of(io, client, subject, query, out_page) : err;
+    AUTO_VALUE(list_builder) builder = list_builder_empty();
+    AUTO(list_page) page = NULL;
+    struct list_query plain = *query;
+    plain.with_details = false;
+    TRY(list_page_of(io, client, subject, &plain, &page));
+    while (builder.count < page->count && !list_is_full(&builder))
+        TRY(add_looked_up(io, client, subject, query, &page->entries[builder.count], &builder));
+    *out_page = list_build(&builder, page->truncated || builder.count < page->count);
+    return OK;
+}
+
 enum err meta_object_list(struct io *io, struct meta_client *client, const struct list_query *query,
                           struct list_page **out_page)
 {
-    return query->snapshot != 0 ? list_snapshot(io, client, query, out_page)
-                                : list(io, client, LIST_OBJECTS, query, NULL, out_page);
+    return list_at_level(io, client, LIST_OBJECTS, query, out_page);
 }
 
 enum err meta_snapshot_diff(struct io *io, struct meta_client *client,
@@ -205,7 +245,7 @@ enum err meta_snapshot_diff(struct io *io, struct meta_client *client,
 enum err meta_version_list(struct io *io, struct meta_client *client,
                            const struct list_query *query, struct list_page **out_page)
 {
-    return list(io, client, LIST_VERSIONS, query, NULL, out_page);
+    return list_at_level(io, client, LIST_VERSIONS, query, out_page);
 }
 
 enum err meta_preserved_list(struct io *io, struct meta_client *client,

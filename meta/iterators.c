@@ -1,17 +1,41 @@
 /* See meta/iterators.h. */
 #include "meta/iterators.h"
 
+#include "calls.h"
+#include "meta/features.h"
+#include "query_bucket.h"
+
 enum { BUCKETS_PER_PAGE = 1000 };
 
-bool bucket_iterator_next(struct io *io, struct bucket_iterator *iterator)
+static enum err read_buckets(struct io *io, struct bucket_iterator *iterator, struct slice after)
 {
-    assert(iterator->err == OK);
+    struct meta_client *client = iterator->client;
+    bytes_deinit(&iterator->lookups);
+    iterator->next_lookups = slice_of(NULL, 0);
+    enum err err = iterator->looks_up ? client_require_level(io, client, FEATURE_LIST_DETAILS) : OK;
+    if (!iterator->looks_up || err == ERR_UNSUPPORTED)
+        return meta_bucket_list(io, client, iterator->prefix, after, BUCKETS_PER_PAGE,
+                                &iterator->page);
+    TRY(err);
+    struct bucket_lookups_query query = {
+        .list = {.prefix = iterator->prefix, .after = after, .max = BUCKETS_PER_PAGE},
+        .kinds = iterator->kinds};
+    TRY(client_query(io, client, &bucket_lookups_query, &query));
+    iterator->page = query.list.page;
+    iterator->lookups = query.lookups;
+    iterator->next_lookups = bytes_slice(&iterator->lookups);
+    return OK;
+}
+
+static bool next_listed_bucket(struct io *io, struct bucket_iterator *iterator)
+{
     if (iterator->page == NULL ||
         (iterator->next == iterator->page->count && iterator->page->truncated)) {
         AUTO(bucket_page) former = TAKE(iterator->page); /* holds `after` */
-        struct slice after = slice_of_text(former != NULL ? iterator->bucket->name : "");
-        iterator->err = meta_bucket_list(io, iterator->client, iterator->prefix, after,
-                                         BUCKETS_PER_PAGE, &iterator->page);
+        iterator->err =
+            read_buckets(io, iterator,
+                         former != NULL ? slice_of_text(former->buckets[former->count - 1].name)
+                                        : iterator->after);
         iterator->next = 0;
     }
     if (iterator->err != OK || iterator->next == iterator->page->count)
@@ -20,9 +44,51 @@ bool bucket_iterator_next(struct io *io, struct bucket_iterator *iterator)
     return true;
 }
 
+/* ERR_NOT_FOUND: the bucket has been deleted since it was listed. */
+static enum err look_up_listed(struct io *io, struct bucket_iterator *iterator)
+{
+    struct bucket_lookup *lookup = &iterator->lookup;
+    struct codec codec = codec_reader(iterator->next_lookups);
+    struct slice results = {0};
+    bucket_lookup_deinit(lookup);
+    *lookup = (struct bucket_lookup){0};
+    if (iterator->next_lookups.bytes > 0)
+        query_slice(&codec, &results);
+    iterator->next_lookups = codec.in.rest;
+    if (codec.in.failed)
+        return FAIL(ERR_CORRUPT, "invalid lookups of listed buckets");
+    if (results.bytes == 0)
+        return meta_bucket_lookup(io, iterator->client, slice_of_text(iterator->bucket->name),
+                                  slice_of(NULL, 0), iterator->kinds, lookup);
+    struct bucket_lookup_query query = {.kinds = iterator->kinds};
+    TRY(query_decode_result(&bucket_lookup_query, &query, results));
+    lookup->bucket = query.find.row.bucket;
+    lookup->kinds = query.kinds;
+    memcpy(lookup->values, query.values, sizeof lookup->values);
+    return OK;
+}
+
+bool bucket_iterator_next(struct io *io, struct bucket_iterator *iterator)
+{
+    assert(iterator->err == OK);
+    while (next_listed_bucket(io, iterator)) {
+        if (!iterator->looks_up)
+            return true;
+        enum err err = look_up_listed(io, iterator);
+        if (err == ERR_NOT_FOUND)
+            continue;
+        iterator->bucket = &iterator->lookup.bucket;
+        iterator->err = err;
+        return err == OK;
+    }
+    return false;
+}
+
 void bucket_iterator_deinit(struct bucket_iterator *iterator)
 {
     auto_bucket_page(&iterator->page);
+    bucket_lookup_deinit(&iterator->lookup);
+    bytes_deinit(&iterator->lookups);
 }
 
 bool access_iterator_next(struct io *io, struct access_iterator *iterator)

@@ -64,10 +64,11 @@ static void remove_names(json_t *document, const void *names)
 
 enum err editor_remove_grants(struct access_editor *editor, const json_t *names)
 {
-    AUTO_VALUE(bucket_iterator) buckets = {.client = editor->meta};
+    AUTO_VALUE(bucket_iterator) buckets = {.client = editor->meta, .looks_up = true};
     while (bucket_iterator_next(editor->io, &buckets)) {
         uint32_t write_count = editor->write_count;
-        TRY(access_bucket_policy_edit(editor, buckets.bucket, remove_names, names));
+        if (buckets.bucket->has_policy)
+            TRY(access_bucket_policy_edit(editor, buckets.bucket, remove_names, names));
         if (editor->write_count > write_count)
             log_info("gateway: ended the grants of a removed user or key name=%s bucket=%s",
                      statement_text(names, 0), buckets.bucket->name);

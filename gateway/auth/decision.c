@@ -26,6 +26,15 @@ bool decision_is_foregone(const struct context *context, const struct bucket *bu
            !is_for_root(bucket);
 }
 
+enum err decision_load_settings(struct io *io, struct context *context)
+{
+    if (context->lookup.bucket.id != 0 || decision_is_foregone(context, &context->bucket))
+        return OK;
+    return meta_bucket_lookup(io, context->gateway->options.meta,
+                              slice_of_text(context->bucket.name), slice_of(NULL, 0),
+                              DECISION_KINDS, &context->lookup);
+}
+
 bool decision_hides_bucket(const struct context *context, const struct bucket *bucket)
 {
     bool is_limited = context->session_policy != NULL || context->key_expires_ms != 0;

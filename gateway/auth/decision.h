@@ -14,6 +14,15 @@ struct decision {
 
 /* Root in a bucket without a policy: most requests, and nothing needs to be evaluated. */
 bool decision_is_foregone(const struct context *context, const struct bucket *bucket);
+
+/* The settings of a bucket that a decision can read. */
+#define DECISION_KINDS                                                                             \
+    (BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_TAGS) |             \
+     BUCKET_CONFIG_BIT(BUCKET_CONFIG_PUBLIC_ACCESS) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_OWNERSHIP) | \
+     BUCKET_CONFIG_BIT(BUCKET_CONFIG_ACL))
+/* Read them once for context->bucket, before many decisions. ERR_NOT_FOUND: it is gone. */
+enum err decision_load_settings(struct io *io, struct context *context);
+
 /* Whether the caller has no access to the bucket, whatever the policies say. */
 bool decision_hides_bucket(const struct context *context, const struct bucket *bucket);
 

@@ -256,10 +256,9 @@ static enum s3_error bucket_allows(const struct policy_values *values,
     const struct slice *former = former_bucket_setting(values->former, BUCKET_CONFIG_ACL);
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     struct acl acl;
-    enum err err = former != NULL
-                       ? OK
-                       : meta_bucket_config_find(values->io, values->context->gateway->options.meta,
-                                                 bucket->id, BUCKET_CONFIG_ACL, &value);
+    enum err err = former != NULL ? OK
+                                  : context_bucket_config(values->io, values->context, bucket->id,
+                                                          BUCKET_CONFIG_ACL, &value);
     struct slice encoded = former != NULL ? *former : bytes_slice(&value);
     TRY(s3_error_from(err == ERR_NOT_FOUND ? OK : err, "bucket ACL"));
     if (encoded.bytes == 0)
@@ -277,15 +276,19 @@ static enum s3_error object_allows(const struct policy_values *values,
                                    enum acl_permission permission, bool *out_allowed)
 {
     const struct bucket *bucket = values->bucket;
+    const struct slice *encoded = values->details->object_acl;
     AUTO(object) object = NULL;
     struct acl acl;
-    enum err err = meta_version_find(values->io, values->context->gateway->options.meta, bucket->id,
-                                     key, version, false, &object);
-    if (err == ERR_NOT_FOUND || (err == OK && object->is_marker))
-        return bucket_allows(values, asker, permission == ACL_WRITE_ACP ? ACL_WRITE : ACL_READ,
-                             out_allowed);
-    TRY(s3_error_from(err, "object ACL"));
-    TRY(s3_error_from(acl_decode(object->acl, slice_of_text(bucket->owner), &acl), "object ACL"));
+    if (encoded == NULL) {
+        enum err err = meta_version_find(values->io, values->context->gateway->options.meta,
+                                         bucket->id, key, version, false, &object);
+        if (err == ERR_NOT_FOUND || (err == OK && object->is_marker))
+            return bucket_allows(values, asker, permission == ACL_WRITE_ACP ? ACL_WRITE : ACL_READ,
+                                 out_allowed);
+        TRY(s3_error_from(err, "object ACL"));
+        encoded = &object->acl;
+    }
+    TRY(s3_error_from(acl_decode(*encoded, slice_of_text(bucket->owner), &acl), "object ACL"));
     *out_allowed = acl_allows(&acl, asker, permission);
     return S3_OK;
 }

@@ -5,6 +5,7 @@
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
 #include "gateway/revocations.h"
+#include "meta/key_options.h"
 #include "meta/settings.h"
 #include "s3/json_fields.h"
 
@@ -42,6 +43,14 @@ enum err key_lineage_roots(struct io *io, struct meta_client *meta, json_int_t *
 
 /* --- links; ERR_NOT_FOUND: the credential is gone for good --- */
 
+/* Takes `options`. */
+static void append_link(const struct identity *key, json_t *options, json_t *lineage)
+{
+    (void)json_object_set_new(options, "access_key", json_string(key->access_key));
+    (void)json_object_set_new(options, "user", json_string(key->user));
+    (void)json_array_append_new(lineage, options);
+}
+
 static enum err append_key(struct io *io, struct meta_client *meta, const struct identity *key,
                            json_t *lineage)
 {
@@ -51,9 +60,7 @@ static enum err append_key(struct io *io, struct meta_client *meta, const struct
         TRY(key_options_load(io, meta, key, &record, &link));
     else
         link = json_object(); /* root's key has no options */
-    (void)json_object_set_new(link, "access_key", json_string(key->access_key));
-    (void)json_object_set_new(link, "user", json_string(key->user));
-    (void)json_array_append_new(lineage, link);
+    append_link(key, link, lineage);
     return OK;
 }
 
@@ -162,12 +169,10 @@ enum err key_limits_load(struct io *io, struct meta_client *meta, const struct i
     return key_lineage_limits(lineage, limits);
 }
 
-enum err key_describe(struct io *io, struct meta_client *meta, const struct identity *key,
-                      json_t **out_description)
+static enum err describe(struct io *io, struct meta_client *meta, const struct identity *key,
+                         const json_t *lineage, json_t **out_description)
 {
-    json_auto_t *lineage = NULL;
     AUTO_VALUE(key_limits) limits = {0};
-    TRY(key_lineage_load(io, meta, key, &lineage));
     json_t *description = json_array_get(lineage, 0);
     const json_t *maker = json_object_get(description, "maker");
     if (maker != NULL) {
@@ -193,4 +198,28 @@ enum err key_describe(struct io *io, struct meta_client *meta, const struct iden
         (void)json_object_del(policy, S3_POLICY_DIALECT); /* as its author wrote it */
     *out_description = json_incref(description);
     return OK;
+}
+
+enum err key_describe(struct io *io, struct meta_client *meta, const struct identity *key,
+                      json_t **out_description)
+{
+    json_auto_t *lineage = NULL;
+    TRY(key_lineage_load(io, meta, key, &lineage));
+    return describe(io, meta, key, lineage, out_description);
+}
+
+enum err key_describe_listed(struct io *io, struct meta_client *meta,
+                             const struct access_record *listed, json_t **out_description)
+{
+    AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    json_auto_t *lineage = json_array();
+    struct identity key;
+    TRY(meta_listed_key_read(io, meta, listed, &key, &text));
+    json_auto_t *options =
+        text.bytes == 0 ? json_object() : json_loadb((const char *)text.data, text.bytes, 0, NULL);
+    if (!json_is_object(options))
+        return FAIL(ERR_CORRUPT, "cannot parse the options of a key access_key=%s", key.access_key);
+    append_link(&key, json_incref(options), lineage);
+    TRY(key_lineage_extend(io, meta, json_object_get(options, "maker"), lineage));
+    return describe(io, meta, &key, lineage, out_description);
 }

@@ -28,8 +28,7 @@ enum s3_error ownership_find(struct io *io, struct context *context, uint64_t bu
 {
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     *out_ownership = OWNERSHIP_ENFORCED;
-    enum err err = meta_bucket_config_find(io, context->gateway->options.meta, bucket_id,
-                                           BUCKET_CONFIG_OWNERSHIP, &value);
+    enum err err = context_bucket_config(io, context, bucket_id, BUCKET_CONFIG_OWNERSHIP, &value);
     if (err == ERR_NOT_FOUND)
         return S3_OK;
     TRY(s3_error_from(err, "bucket ownership"));

@@ -135,9 +135,8 @@ static struct slice bucket_tags(struct policy_values *values)
     if (!values->has_bucket_tags && values->bucket->id != 0) {
         values->has_bucket_tags = true;
         values->bucket_tags.max = META_BUCKET_CONFIG_BYTES_MAX;
-        enum err err =
-            meta_bucket_config_find(values->io, values->context->gateway->options.meta,
-                                    values->bucket->id, BUCKET_CONFIG_TAGS, &values->bucket_tags);
+        enum err err = context_bucket_config(values->io, values->context, values->bucket->id,
+                                             BUCKET_CONFIG_TAGS, &values->bucket_tags);
         (void)policy_values_found(values, err, "bucket tags"); /* else there are none */
     }
     return bytes_slice(&values->bucket_tags);

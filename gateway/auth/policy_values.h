@@ -21,6 +21,7 @@ struct request_details {
     const struct version_ref *version; /* NULL: the latest */
     struct slice version_id;           /* as sent, unless the query has it */
     const struct object *object;       /* that version, if it was read already */
+    const struct slice *object_acl;    /* of that version; NULL: it is looked up if needed */
     bool has_tags;                     /* `tags` (encoded) replaces x-amz-tagging */
     struct slice tags;
     const struct object_lock *lock; /* replaces the x-amz-object-lock headers */

@@ -7,7 +7,10 @@
 #include "meta/retained.h"
 #include "s3/policy_operation.h"
 
-enum { FOLDER_DEPTH_MAX = 16 }; /* of the prefixes that are tried for a missing key */
+enum {
+    FOLDER_DEPTH_MAX = 16, /* of the prefixes that are tried for a missing key */
+    BUCKETS_PER_TURN = 32, /* before other requests of the reactor run */
+};
 
 /* --- missing keys --- */
 
@@ -143,29 +146,74 @@ enum s3_error bucket_filter_init(struct io *io, struct context *context,
     return S3_OK;
 }
 
-enum s3_error bucket_filter_shows(struct io *io, struct context *context,
-                                  const struct bucket_filter *filter, const struct bucket *listed,
-                                  bool *out_shown)
+struct bucket_iterator bucket_filter_iterator(const struct context *context,
+                                              const struct bucket_filter *filter,
+                                              struct slice prefix, struct slice after)
 {
-    struct bucket bucket;
+    return (struct bucket_iterator){.client = context->gateway->options.meta,
+                                    .prefix = prefix,
+                                    .after = after,
+                                    .looks_up = !filter->shows_all,
+                                    .kinds = DECISION_KINDS};
+}
+
+/* While it exists, decisions read the settings that have come with a listed bucket. */
+struct lent_lookup {
+    struct context *context;
+    struct bucket_lookup own;
+};
+
+static struct lent_lookup lend_lookup(struct context *context, const struct bucket_iterator *listed)
+{
+    struct lent_lookup lent = {context, context->lookup};
+    assert(listed->looks_up);
+    context->lookup = listed->lookup;
+    return lent;
+}
+
+static void lent_lookup_deinit(struct lent_lookup *lent)
+{
+    lent->context->lookup = lent->own;
+}
+
+enum s3_error bucket_filter_shows(struct io *io, struct context *context,
+                                  struct bucket_filter *filter,
+                                  const struct bucket_iterator *listed, bool *out_shown)
+{
+    const struct bucket *bucket = listed->bucket;
     struct request_details details = {0};
+    if (listed->looks_up && ++filter->judged_count % BUCKETS_PER_TURN == 0)
+        TRY(s3_error_from(io_yield(io), "bucket list"));
     *out_shown =
-        filter->shows_all && !decision_hides_bucket(context, listed) && !bucket_is_hidden(listed);
-    if (filter->shows_all || bucket_is_hidden(listed))
+        filter->shows_all && !decision_hides_bucket(context, bucket) && !bucket_is_hidden(bucket);
+    if (filter->shows_all || bucket_is_hidden(bucket))
         return S3_OK;
-    /* A listed bucket does not tell whether it has a policy. */
-    enum err err =
-        meta_bucket_find(io, context->gateway->options.meta, slice_of_text(listed->name), &bucket);
-    if (err == ERR_NOT_FOUND)
-        return S3_OK;
-    TRY(s3_error_from(err, "bucket lookup"));
     *out_shown = !filter->follows_shale;
+    AUTO_VALUE(lent_lookup) lent = lend_lookup(context, listed);
     AUTO_VALUE(policy_values)
-    values = decision_values(io, context, &bucket, S3_KEYS_GLOBAL, &details);
+    values = decision_values(io, context, bucket, S3_KEYS_GLOBAL, &details);
     for (unsigned i = 0; i < ACCESS_COUNT && !*out_shown; i++)
         if ((filter->ignored_actions & 1u << i) == 0)
             TRY(has_access(&values, i, out_shown));
     if (*out_shown && filter->follows_minio)
-        TRY(is_shown_by_minio(io, context, &bucket, out_shown));
+        TRY(is_shown_by_minio(io, context, bucket, out_shown));
+    return S3_OK;
+}
+
+enum s3_error visibility_of_setting(struct io *io, struct context *context,
+                                    const struct bucket_iterator *listed,
+                                    enum s3_operation operation, bool *out_allowed)
+{
+    const struct s3_operation_policy *row = s3_operation_policy(operation);
+    struct request_details details = {0};
+    struct decision decision = {.allowed = true};
+    if (!decision_is_foregone(context, listed->bucket)) {
+        AUTO_VALUE(lent_lookup) lent = lend_lookup(context, listed);
+        AUTO_VALUE(policy_values)
+        values = decision_values(io, context, listed->bucket, row->keys, &details);
+        struct s3_policy_question question = decision_question(&values, row->action);
+        TRY(decision_make(&question, &decision));
+    }
+    *out_allowed = decision.allowed;
     return S3_OK;
 }

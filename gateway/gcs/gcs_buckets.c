@@ -22,16 +22,21 @@ enum { PAGE_BUCKETS_MAX = 1000, LOCATION_BYTES_MAX = 64 };
 
 /* --- resources --- */
 
+static void set_versioning(json_t *resource, struct slice value)
+{
+    bool is_enabled = value.bytes == 1 && value.data[0] == VERSIONING_ENABLED;
+    if (value.bytes > 0)
+        (void)json_object_set_new(resource, "versioning",
+                                  json_pack("{s:b}", "enabled", is_enabled));
+}
+
 static enum s3_error add_versioning(struct io *io, struct context *context, void *resource)
 {
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     enum err err =
         context_bucket_config(io, context, context->bucket.id, BUCKET_CONFIG_VERSIONING, &value);
-    if (err == ERR_NOT_FOUND)
-        return S3_OK;
-    TRY(s3_error_from(err, "versioning"));
-    bool is_enabled = value.bytes == 1 && value.data[0] == VERSIONING_ENABLED;
-    (void)json_object_set_new(resource, "versioning", json_pack("{s:b}", "enabled", is_enabled));
+    TRY(s3_error_from(err == ERR_NOT_FOUND ? OK : err, "versioning"));
+    set_versioning(resource, bytes_slice(&value));
     return S3_OK;
 }
 
@@ -47,20 +52,28 @@ static struct inner_request versioning_request(enum s3_operation operation, stru
                                   .query_count = 1};
 }
 
-/* It has "versioning" only for a caller with s3:GetBucketVersioning. */
-static enum s3_error describe(struct io *io, struct context *context, const struct bucket *bucket,
-                              json_t **out_resource)
+/* Without "versioning", which is only for a caller with s3:GetBucketVersioning. */
+static enum s3_error new_resource(struct io *io, struct context *context,
+                                  const struct bucket *bucket, json_t **out_resource)
 {
     TRY(context_class_load(io, context, bucket->default_class));
     AUTO_STRING location = mem_format("%s", bucket_region(bucket));
     for (char *c = location; *c != '\0'; c++)
         *c = (char)toupper((unsigned char)*c);
-    json_auto_t *resource =
+    *out_resource =
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:o}", "kind", "storage#bucket", "id",
                   bucket->name, "name", bucket->name, "metageneration", "1", "location", location,
                   "locationType", "region", "storageClass",
                   context_class_name(context, bucket->default_class), "timeCreated",
                   gcs_time(bucket->created_ms), "updated", gcs_time(bucket->created_ms));
+    return S3_OK;
+}
+
+static enum s3_error describe(struct io *io, struct context *context, const struct bucket *bucket,
+                              json_t **out_resource)
+{
+    json_auto_t *resource = NULL;
+    TRY(new_resource(io, context, bucket, &resource));
     struct inner_request request =
         versioning_request(S3_OP_GET_BUCKET_VERSIONING, slice_of_text(bucket->name));
     enum s3_error error = inner_request_run_aside(io, context, &request, add_versioning, resource);
@@ -96,41 +109,45 @@ enum s3_error gcs_bucket_layout(struct io *io, struct gcs_call *call)
     return S3_OK;
 }
 
+static enum s3_error add_listed(struct io *io, struct context *context,
+                                const struct bucket_iterator *listed, json_t *items)
+{
+    struct slice versioning = bytes_slice(&listed->lookup.values[BUCKET_CONFIG_VERSIONING]);
+    json_t *resource = NULL;
+    bool is_shown = false;
+    if (versioning.bytes > 0)
+        TRY(visibility_of_setting(io, context, listed, S3_OP_GET_BUCKET_VERSIONING, &is_shown));
+    TRY(new_resource(io, context, listed->bucket, &resource));
+    if (is_shown)
+        set_versioning(resource, versioning);
+    (void)json_array_append_new(items, resource);
+    return S3_OK;
+}
+
 /* Add up to `max` buckets after the name in `after`, which becomes the last that was added if more
  * follow, and otherwise empty. So a page token never has a hidden name. */
-static enum s3_error add_buckets(struct io *io, struct gcs_call *call,
-                                 const struct bucket_filter *filter, size_t max,
-                                 struct bytes *after, json_t *items)
+static enum s3_error add_buckets(struct io *io, struct gcs_call *call, struct bucket_filter *filter,
+                                 size_t max, struct bytes *after, json_t *items)
 {
     struct context *context = call->context;
-    AUTO_VALUE(bytes) cursor = {.max = S3_BUCKET_NAME_BYTES_MAX};
-    bytes_append(&cursor, bytes_slice(after));
-    for (bool has_more = true; has_more;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(s3_error_from(meta_bucket_list(io, context->gateway->options.meta,
-                                           gcs_parameter(call, "prefix"), bytes_slice(&cursor),
-                                           PAGE_BUCKETS_MAX, &page),
-                          "bucket list"));
-        for (uint32_t i = 0; i < page->count; i++) {
-            const struct bucket *bucket = &page->buckets[i];
-            bool is_shown = false;
-            json_t *resource = NULL;
-            bytes_clear(&cursor);
-            bytes_append_text(&cursor, bucket->name);
-            TRY(bucket_filter_shows(io, context, filter, bucket, &is_shown));
-            if (!is_shown)
-                continue;
-            if (json_array_size(items) == max)
-                return S3_OK;
-            TRY(describe(io, context, bucket, &resource));
-            (void)json_array_append_new(items, resource);
-            bytes_clear(after);
-            bytes_append_text(after, bucket->name);
-        }
-        has_more = page->truncated && page->count > 0;
+    AUTO_VALUE(bucket_iterator)
+    buckets =
+        bucket_filter_iterator(context, filter, gcs_parameter(call, "prefix"), bytes_slice(after));
+    buckets.looks_up = true;
+    buckets.kinds |= BUCKET_CONFIG_BIT(BUCKET_CONFIG_VERSIONING);
+    while (bucket_iterator_next(io, &buckets)) {
+        bool is_shown = false;
+        TRY(bucket_filter_shows(io, context, filter, &buckets, &is_shown));
+        if (!is_shown)
+            continue;
+        if (json_array_size(items) == max)
+            return S3_OK;
+        TRY(add_listed(io, context, &buckets, items));
+        bytes_clear(after);
+        bytes_append_text(after, buckets.bucket->name);
     }
     bytes_clear(after);
-    return S3_OK;
+    return s3_error_from(buckets.err, "bucket list");
 }
 
 enum s3_error gcs_bucket_list(struct io *io, struct gcs_call *call)

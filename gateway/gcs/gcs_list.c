@@ -80,6 +80,7 @@ static enum s3_error read_query(struct lister *lister)
     lister->query = (struct list_query){
         .prefix = gcs_parameter(call, "prefix"),
         .delimiter = gcs_parameter(call, "delimiter"),
+        .with_details = true,
         .max = max.value == 0 || max.value > META_LIST_MAX ? META_LIST_MAX : (uint32_t)max.value,
     };
     lister->start = gcs_parameter(call, "startOffset");
@@ -94,36 +95,34 @@ static enum s3_error read_query(struct lister *lister)
     return read_position(lister);
 }
 
-/* Unless the object has been deleted since it was listed. */
-static enum s3_error add_item(struct io *io, struct lister *lister, struct list_entry entry)
+static enum s3_error add_item(struct io *io, struct lister *lister, const struct list_entry *entry)
 {
-    AUTO(object) object = NULL;
+    struct object object;
     bool shows_attributes = false;
-    TRY(object_list_details(io, lister->call->context, &entry, &object, &shows_attributes));
-    if (object == NULL)
-        return S3_OK;
+    TRY(object_list_details(io, lister->call->context, entry, &object, &shows_attributes));
     if (!shows_attributes) /* S3's listings have the ETag, but not the checksum */
-        object->checksum = (struct object_checksum){0};
-    struct gcs_hashes hashes = gcs_hashes_of_stored(object);
-    if (shows_attributes && !gcs_hashes_are_hidden(object)) /* no call to the KMS for each item */
-        gcs_crc_supply(io, lister->call, object, GCS_CRC_INCIDENTAL, &hashes);
+        object.checksum = (struct object_checksum){0};
+    struct gcs_hashes hashes = gcs_hashes_of_stored(&object);
+    if (shows_attributes && !gcs_hashes_are_hidden(&object)) /* no call to the KMS for each item */
+        gcs_crc_supply(io, lister->call, &object, GCS_CRC_INCIDENTAL, &hashes);
     json_t *resource = NULL;
-    TRY(gcs_resource_new(io, lister->call, object, &hashes, &resource));
-    if (lister->has_versions && !entry.is_latest)
+    TRY(gcs_resource_new(io, lister->call, &object, &hashes, &resource));
+    if (lister->has_versions && !entry->is_latest)
         (void)json_object_set_new(resource, "timeDeleted", gcs_time(lister->deleted_ms));
     (void)json_array_append_new(lister->items, resource);
-    lister->bytes += ENTRY_BYTES + 8 * (object->key.bytes + object->attributes.bytes);
+    lister->bytes += ENTRY_BYTES + 8 * (object.key.bytes + object.attributes.bytes);
     return S3_OK;
 }
 
-static enum s3_error add_entry(struct io *io, struct lister *lister, struct list_entry entry)
+static enum s3_error add_entry(struct io *io, struct lister *lister, const struct list_entry *entry)
 {
-    if (entry.is_prefix)
-        (void)json_array_append_new(lister->prefixes, gcs_string(entry.key));
-    bool has_item = entry.is_prefix ? lister->has_trailing_delimiter : !entry.is_marker;
-    if (has_item && slice_compare(entry.key, lister->start) >= 0)
+    if (entry->is_prefix)
+        (void)json_array_append_new(lister->prefixes, gcs_string(entry->key));
+    bool has_item =
+        entry->details.bytes > 0 && (!entry->is_prefix || lister->has_trailing_delimiter);
+    if (has_item && slice_compare(entry->key, lister->start) >= 0)
         TRY(add_item(io, lister, entry));
-    lister->deleted_ms = entry.modified_ms;
+    lister->deleted_ms = entry->modified_ms;
     return S3_OK;
 }
 
@@ -143,7 +142,7 @@ static enum s3_error list(struct io *io, struct context *context, void *argument
             has_more = !is_past_end;
             break;
         }
-        TRY(add_entry(io, lister, *entry));
+        TRY(add_entry(io, lister, entry));
         if (count % ENTRIES_PER_TURN == ENTRIES_PER_TURN - 1)
             TRY(s3_error_from(io_yield(io), "listing"));
     }

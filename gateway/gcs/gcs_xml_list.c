@@ -60,25 +60,20 @@ static void write_next(struct xml_writer *xml, const struct xml_lister *lister,
         xml_element_u64(xml, "NextGenerationMarker", generation);
 }
 
-/* Counts it, unless the object has been deleted since it was listed. */
 static enum s3_error write_object(struct io *io, struct xml_writer *xml,
-                                  const struct xml_lister *lister, struct list_entry entry,
-                                  uint32_t *count)
+                                  const struct xml_lister *lister, struct list_entry entry)
 {
-    AUTO(object) object = NULL;
+    struct object object;
     bool shows_attributes = false;
     TRY(object_list_details(io, lister->call->context, &entry, &object, &shows_attributes));
-    if (object == NULL)
-        return S3_OK;
     entry.checksum_algorithm = CHECKSUM_NONE;
     xml_open(xml, lister->has_versions ? "Version" : "Contents");
     listing_object(xml, lister->call->context, &entry, NULL);
-    xml_element_u64(xml, "Generation", object->stamp);
-    xml_element_u64(xml, "MetaGeneration", gcs_revision_of(object).metageneration);
+    xml_element_u64(xml, "Generation", object.stamp);
+    xml_element_u64(xml, "MetaGeneration", gcs_revision_of(&object).metageneration);
     if (lister->has_versions)
         xml_element_bool(xml, "IsLatest", entry.is_latest);
     xml_close(xml);
-    ++*count;
     return S3_OK;
 }
 
@@ -89,6 +84,7 @@ static enum s3_error list(struct io *io, struct context *context, void *argument
     AUTO(list_page) page = NULL;
     TRY(listing_from_request(context, "max-keys", "MaxKeys", listing));
     TRY(read_position(lister));
+    listing->query.with_details = true;
     TRY(object_list(io, context, &listing->query, &page));
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     struct xml_writer xml = listing_begin(context, listing, "ListBucketResult", &document);
@@ -99,10 +95,10 @@ static enum s3_error list(struct io *io, struct context *context, void *argument
     listing_parameters(&xml, listing, page);
     uint32_t count = 0;
     for (uint32_t i = 0; i < page->count; i++) {
-        if (page->entries[i].is_prefix)
-            count++;
-        else if (!page->entries[i].is_marker)
-            TRY(write_object(io, &xml, lister, page->entries[i], &count));
+        const struct list_entry *entry = &page->entries[i];
+        count += entry->is_prefix || entry->details.bytes > 0;
+        if (!entry->is_prefix && entry->details.bytes > 0)
+            TRY(write_object(io, &xml, lister, *entry));
         if (i % ENTRIES_PER_TURN == ENTRIES_PER_TURN - 1)
             TRY(s3_error_from(io_yield(io), "listing"));
     }

@@ -100,15 +100,7 @@ static enum err rename_between_ranges(struct io *io, struct rename *rename)
 
 enum s3_error directory_load_access_settings(struct io *io, struct context *context)
 {
-    uint32_t kinds =
-        BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_TAGS) |
-        BUCKET_CONFIG_BIT(BUCKET_CONFIG_PUBLIC_ACCESS) |
-        BUCKET_CONFIG_BIT(BUCKET_CONFIG_OWNERSHIP) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_ACL);
-    if (context->lookup.bucket.id != 0 || decision_is_foregone(context, &context->bucket))
-        return S3_OK;
-    enum err err =
-        meta_bucket_lookup(io, context->gateway->options.meta, slice_of_text(context->bucket.name),
-                           slice_of(NULL, 0), kinds, &context->lookup);
+    enum err err = decision_load_settings(io, context);
     return context_written(context, &(struct write_conditions){0}, err, "bucket lookup");
 }
 

@@ -2,11 +2,12 @@
 #include "object_list.h"
 
 #include "admission.h"
+#include "base/compare.h"
 #include "base/mem.h"
 #include "context_class.h"
 #include "decision.h"
+#include "meta/list_details.h"
 #include "s3/policy_operation.h"
-#include "version_id.h"
 
 enum { ENTRY_BYTES_USUAL = 640 }; /* in the page, and in the response while that is written */
 
@@ -55,7 +56,12 @@ enum s3_error object_list(struct io *io, struct context *context, const struct l
 {
     assert(query->bucket_id == context->bucket.id);
     AUTO(list_page) page = NULL;
-    TRY(admit_listing(io, context, (size_t)query->max * ENTRY_BYTES_USUAL));
+    size_t bytes = (size_t)query->max * ENTRY_BYTES_USUAL;
+    if (query->with_details)
+        bytes += MIN((size_t)query->max * ENTRY_DETAILS_BYTES_MAX, (size_t)PAGE_DETAILS_BYTES_MAX);
+    TRY(admit_listing(io, context, bytes));
+    enum err err = query->with_details ? decision_load_settings(io, context) : OK;
+    TRY(s3_error_from(err == ERR_NOT_FOUND ? OK : err, "bucket lookup"));
     TRY(read_page(io, context, query, &page));
     TRY(context_class_load_page(io, context, page));
     *out_page = TAKE(page);
@@ -77,45 +83,30 @@ static enum s3_error is_allowed(struct io *io, struct context *context, enum s3_
     return S3_OK;
 }
 
-static void update_entry(struct list_entry *entry, const struct object *object)
-{
-    entry->modified_ms = object->modified_ms;
-    entry->bytes = object->bytes;
-    entry->etag = object->etag;
-    entry->checksum_algorithm = object->checksum.algorithm;
-    entry->checksum_type = object->checksum.type;
-    entry->storage_class = object->storage_class;
-}
-
-enum s3_error object_list_details(struct io *io, struct context *context, struct list_entry *entry,
-                                  struct object **out_object, bool *out_shows_attributes)
+enum s3_error object_list_details(struct io *io, struct context *context,
+                                  const struct list_entry *entry, struct object *out_object,
+                                  bool *out_shows_attributes)
 {
     struct version_ref version = {.choice = VERSION_LATEST};
-    AUTO(object) object = NULL;
+    struct object object;
     if (s3_request_operation(context->request) == S3_OP_LIST_OBJECT_VERSIONS)
         version = entry->has_id ? (struct version_ref){VERSION_STAMPED, entry->stamp}
                                 : (struct version_ref){VERSION_NULL, 0};
-    enum err err = version_id_find(io, context->gateway->options.meta, NULL, &context->bucket,
-                                   entry->key, version, false, &object);
-    if (err == ERR_NOT_FOUND || (err == OK && object->is_marker))
-        return S3_OK;
-    TRY(s3_error_from(err, "listed object"));
-    if (object->stamp != entry->stamp) {
-        update_entry(entry, object);
-        TRY(context_class_load(io, context, entry->storage_class));
-    }
+    TRY(s3_error_from(list_details_decode(entry, &object), "listed object"));
+    object.bucket_id = context->bucket.id;
 
-    struct request_details details = {.key = entry->key, .version = &version, .object = object};
+    struct request_details details = {
+        .key = entry->key, .version = &version, .object = &object, .object_acl = &object.acl};
     bool shows_attributes = false;
     bool shows_tags = false;
     TRY(is_allowed(io, context, S3_OP_HEAD_OBJECT, &details, &shows_attributes));
-    if (object->tags.bytes > 0)
+    if (object.tags.bytes > 0)
         TRY(is_allowed(io, context, S3_OP_GET_OBJECT_TAGGING, &details, &shows_tags));
     if (!shows_attributes)
-        object->attributes = slice_of(NULL, 0);
+        object.attributes = slice_of(NULL, 0);
     if (!shows_tags)
-        object->tags = slice_of(NULL, 0);
-    *out_object = TAKE(object);
+        object.tags = slice_of(NULL, 0);
+    *out_object = object;
     *out_shows_attributes = shows_attributes;
     return S3_OK;
 }

@@ -51,38 +51,42 @@ static enum s3_error write_tags(struct xml_writer *xml, struct slice encoded)
     return S3_OK;
 }
 
-static enum s3_error load_entry(struct io *io, struct context *context, struct list_entry *entry,
-                                struct bytes *out)
+static enum s3_error load_entry(struct io *io, struct context *context,
+                                const struct list_entry *entry, struct bytes *out)
 {
-    AUTO(object) object = NULL;
+    struct object object;
     bool shows_attributes = false;
     TRY(object_list_details(io, context, entry, &object, &shows_attributes));
     struct xml_writer xml = xml_fragment(out);
     if (shows_attributes) {
         xml_open(&xml, "UserMetadata");
-        attributes_for_each(object->attributes, write_attribute, &xml);
+        attributes_for_each(object.attributes, write_attribute, &xml);
         xml_close(&xml);
     }
-    return object != NULL && object->tags.bytes > 0 ? write_tags(&xml, object->tags) : S3_OK;
+    return object.tags.bytes > 0 ? write_tags(&xml, object.tags) : S3_OK;
+}
+
+bool listing_details_are_requested(const struct context *context)
+{
+    return slice_equal_text(s3_request_query(context->request, "metadata"), "true");
 }
 
 enum s3_error listing_details_load(struct io *io, struct context *context, struct list_page *page,
                                    struct listing_details *details)
 {
-    if (!slice_equal_text(s3_request_query(context->request, "metadata"), "true") ||
-        page->count == 0)
+    if (!listing_details_are_requested(context) || page->count == 0)
         return S3_OK;
     details->xml.max = PAGE_BYTES + ENTRY_BYTES_MAX;
     details->ends = mem_alloc_array(page->count, sizeof *details->ends);
     TRY(context_charge(io, context, details->xml.max));
     for (uint32_t i = 0; i < page->count; i++) {
-        struct list_entry *entry = &page->entries[i];
+        const struct list_entry *entry = &page->entries[i];
         if (details->xml.bytes >= PAGE_BYTES) {
             page->count = i;
             page->truncated = true;
             break;
         }
-        if (!entry->is_prefix && !entry->is_marker)
+        if (!entry->is_prefix && entry->details.bytes > 0)
             TRY(load_entry(io, context, entry, &details->xml));
         details->ends[i] = details->xml.bytes;
         if (i % ENTRIES_PER_TURN == ENTRIES_PER_TURN - 1)

@@ -12,8 +12,10 @@ struct listing_details {
 /* Releases both. */
 void listing_details_deinit(struct listing_details *details);
 
-/* Read the details of `page`, if the request asks for them. The page is truncated where they become
- * too large, and an entry whose object was just overwritten is updated to match them. */
+/* The `with_details` of the request's query. */
+bool listing_details_are_requested(const struct context *context);
+/* Format the details of `page`, if the request asks for them. The page is truncated where they
+ * become too large. */
 enum s3_error listing_details_load(struct io *io, struct context *context, struct list_page *page,
                                    struct listing_details *details);
 /* Write UserMetadata and UserTags of entry `index`. */

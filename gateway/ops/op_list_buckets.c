@@ -8,10 +8,7 @@
 #include "owner.h"
 #include "visibility.h"
 
-enum {
-    BUCKETS_MAX = 10000, /* of one answer; S3's limit too */
-    PAGE_BUCKETS = 1000, /* read from the metadata at once */
-};
+enum { BUCKETS_MAX = 10000 }; /* of one answer; S3's limit too */
 
 struct bucket_query {
     struct slice prefix;
@@ -62,35 +59,26 @@ static void write_bucket(struct xml_writer *xml, const struct bucket_query *quer
 static enum s3_error write_buckets(struct io *io, struct context *context, struct xml_writer *xml,
                                    struct bucket_query *query, uint32_t *out_written)
 {
-    AUTO_VALUE(bytes) cursor = {.max = LISTING_TOKEN_NAME_BYTES_MAX};
-    bytes_append(&cursor, bytes_slice(&query->after));
+    AUTO_VALUE(bucket_iterator)
+    buckets =
+        bucket_filter_iterator(context, &query->filter, query->prefix, bytes_slice(&query->after));
     *out_written = 0;
-    for (bool more = true; more;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(s3_error_from(meta_bucket_list(io, context->gateway->options.meta, query->prefix,
-                                           bytes_slice(&cursor), PAGE_BUCKETS, &page),
-                          "bucket list"));
-        for (uint32_t i = 0; i < page->count; i++) {
-            const struct bucket *bucket = &page->buckets[i];
-            bool shown = false;
-            if (query->region.bytes == 0 || slice_equal_text(query->region, bucket_region(bucket)))
-                TRY(bucket_filter_shows(io, context, &query->filter, bucket, &shown));
-            if (!shown)
-                continue;
-            if (*out_written == query->max)
-                return S3_OK;
-            write_bucket(xml, query, bucket);
-            ++*out_written;
-            bytes_clear(&query->after);
-            bytes_append_text(&query->after, bucket->name);
-        }
-        more = page->truncated && page->count > 0;
-        bytes_clear(&cursor);
-        if (more)
-            bytes_append_text(&cursor, page->buckets[page->count - 1].name);
+    while (bucket_iterator_next(io, &buckets)) {
+        const struct bucket *bucket = buckets.bucket;
+        bool shown = false;
+        if (query->region.bytes == 0 || slice_equal_text(query->region, bucket_region(bucket)))
+            TRY(bucket_filter_shows(io, context, &query->filter, &buckets, &shown));
+        if (!shown)
+            continue;
+        if (*out_written == query->max)
+            return S3_OK;
+        write_bucket(xml, query, bucket);
+        ++*out_written;
+        bytes_clear(&query->after);
+        bytes_append_text(&query->after, bucket->name);
     }
     bytes_clear(&query->after);
-    return S3_OK;
+    return s3_error_from(buckets.err, "bucket list");
 }
 
 static enum s3_error list(struct io *io, struct context *context, struct bucket_query *query)

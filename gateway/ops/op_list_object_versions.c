@@ -103,6 +103,7 @@ enum s3_error op_list_object_versions(struct io *io, struct context *context)
     TRY(listing_from_request(context, "max-keys", "MaxKeys", &listing));
     TRY(listing_key(context, "key-marker", &listing.query.after));
     TRY(take_version_marker(io, context, &listing));
+    listing.query.with_details = listing_details_are_requested(context);
 
     AUTO(list_page) page = NULL;
     TRY(object_list(io, context, &listing.query, &page));

@@ -83,6 +83,7 @@ static enum s3_error list(struct io *io, struct context *context, struct positio
     TRY(read_position(context, position, &listing.query.after));
     TRY(read_owner_wanted(context, &owner));
     TRY(check_optional_attributes(context));
+    listing.query.with_details = listing_details_are_requested(context);
 
     AUTO(list_page) page = NULL;
     TRY(object_list(io, context, &listing.query, &page));

@@ -96,22 +96,20 @@ static enum s3_error list_buckets(struct io *io, struct context *context, void *
     struct listing *listing = argument;
     struct bucket_filter filter;
     TRY(bucket_filter_init(io, context, &filter));
-    while (!listing->is_done) {
-        AUTO(bucket_page) page = NULL;
-        TRY(s3_error_from(meta_bucket_list(io, context->gateway->options.meta, slice_of(NULL, 0),
-                                           bytes_slice(&listing->last_name), META_LIST_MAX, &page),
-                          "bucket list"));
-        for (uint32_t i = 0; i < page->count && !listing->is_done; i++) {
-            struct webhdfs_entry entry = {.name = slice_of_text(page->buckets[i].name),
-                                          .kind = ENTRY_DIRECTORY};
-            bool is_shown = false;
-            TRY(bucket_filter_shows(io, context, &filter, &page->buckets[i], &is_shown));
-            if (is_shown)
-                TRY(listing->visit(io, listing->argument, &entry, &listing->is_done));
-            replace(&listing->last_name, entry.name);
-        }
-        listing->is_done |= !page->truncated;
+    AUTO_VALUE(bucket_iterator)
+    buckets = bucket_filter_iterator(context, &filter, slice_of(NULL, 0),
+                                     bytes_slice(&listing->last_name));
+    while (!listing->is_done && bucket_iterator_next(io, &buckets)) {
+        struct webhdfs_entry entry = {.name = slice_of_text(buckets.bucket->name),
+                                      .kind = ENTRY_DIRECTORY};
+        bool is_shown = false;
+        TRY(bucket_filter_shows(io, context, &filter, &buckets, &is_shown));
+        if (is_shown)
+            TRY(listing->visit(io, listing->argument, &entry, &listing->is_done));
+        replace(&listing->last_name, entry.name);
     }
+    TRY(s3_error_from(buckets.err, "bucket list"));
+    listing->is_done = true;
     return S3_OK;
 }
 

@@ -48,6 +48,7 @@ static const struct query_type *const types[] = {
     [16] = &quota_check_query,
     [17] = &bucket_lookup_query,
     [18] = &snapshot_buckets_query,
+    [19] = &bucket_lookups_query,
 
     [20] = &object_find_query,
     [21] = &object_extents_query,

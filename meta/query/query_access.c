@@ -87,14 +87,26 @@ const struct query_type access_find_query = {
     .release = access_find_release,
 };
 
+/* The record of a key (meta/client_access.c) with an empty secret, made in its own place. */
+static struct slice remove_secret(uint8_t *record, size_t bytes)
+{
+    struct slice whole = slice_of(record, bytes);
+    size_t head_bytes = slice_find(whole, '\0') + 1;
+    size_t secret_bytes = slice_find(slice_skip(whole, head_bytes), '\0');
+    if (secret_bytes > 0)
+        memmove(record + secret_bytes, record, head_bytes);
+    return slice_skip(whole, secret_bytes);
+}
+
 static enum err access_list_run(struct lane *lane, struct state *state, void *argument)
 {
     struct access_list_query *query = argument;
     TRY(state_access_list(lane, state, query->kind, query->after, &query->page));
-    /* Of a key, only the name of its user. */
+    uint8_t *memory = (uint8_t *)query->page; /* it has the values too */
     for (uint32_t i = 0; query->kind == ACCESS_KEY && i < query->page->count; i++) {
         struct slice *value = &query->page->records[i].value;
-        *value = slice_first(*value, slice_find(*value, '\0'));
+        *value = query->with_options ? remove_secret(memory + (value->data - memory), value->bytes)
+                                     : slice_first(*value, slice_find(*value, '\0'));
     }
     return OK;
 }
@@ -104,6 +116,7 @@ static void access_list_arguments(struct codec *codec, void *argument)
     struct access_list_query *query = argument;
     CODEC_NUMBER(codec, query->kind, ACCESS_KIND_LAST);
     query_slice(codec, &query->after);
+    codec_last_flag(codec, &query->with_options);
 }
 
 static void access_list_results(struct codec *codec, void *argument)

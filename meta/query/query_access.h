@@ -31,6 +31,7 @@ extern const struct query_type access_find_query;
 struct access_list_query {
     enum access_kind kind;
     struct slice after;
+    bool with_options; /* meta_key_list; FEATURE_LIST_DETAILS */
 
     struct access_page *page;
 };

@@ -242,6 +242,78 @@ const struct query_type bucket_list_query = {
     .release = bucket_list_release,
 };
 
+enum {
+    LOOKUP_BYTES_MAX = (BUCKET_CONFIG_KIND_MAX + 1) * (META_BUCKET_CONFIG_BYTES_MAX + 16),
+    LOOKUPS_BYTES_MAX = BUCKET_LOOKUPS_BYTES + LOOKUP_BYTES_MAX + 16,
+};
+
+static enum err append_lookup(struct lane *lane, struct state *state, const struct bucket *bucket,
+                              struct bucket_lookups_query *query)
+{
+    struct bucket_lookup_query lookup = {.kinds = query->kinds,
+                                         .find = {.name = slice_of_text(bucket->name)}};
+    AUTO_VALUE(bytes) results = {.max = LOOKUP_BYTES_MAX};
+    struct codec codec = codec_writer(&results);
+    enum err err = bucket_lookup_run(lane, state, &lookup);
+    if (err == OK && lookup.find.row.state == BUCKET_LIVE)
+        bucket_lookup_results(&codec, &lookup);
+    bucket_lookup_release(&lookup);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    TRY(codec_finish(&codec, "bucket lookup"));
+    struct slice encoded = bytes_slice(&results);
+    codec = codec_writer(&query->lookups);
+    codec_slice(&codec, &encoded, LOOKUP_BYTES_MAX);
+    return codec_finish(&codec, "bucket lookups");
+}
+
+static void bucket_lookups_release(void *argument)
+{
+    struct bucket_lookups_query *query = argument;
+    bucket_list_release(&query->list);
+    bytes_deinit(&query->lookups);
+}
+
+static enum err bucket_lookups_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct bucket_lookups_query *query = argument;
+    TRY(bucket_list_run(lane, state, &query->list));
+    struct bucket_page *page = query->list.page;
+    uint32_t count = 0;
+    enum err err = OK;
+    query->lookups.max = LOOKUPS_BYTES_MAX;
+    while (err == OK && count < page->count && query->lookups.bytes < BUCKET_LOOKUPS_BYTES)
+        err = append_lookup(lane, state, &page->buckets[count++], query);
+    page->truncated |= count < page->count;
+    page->count = count;
+    if (err != OK)
+        bucket_lookups_release(query);
+    return err;
+}
+
+static void bucket_lookups_arguments(struct codec *codec, void *argument)
+{
+    struct bucket_lookups_query *query = argument;
+    CODEC_NUMBER(codec, query->kinds, BUCKET_CONFIG_BIT(BUCKET_CONFIG_KIND_MAX + 1) - 1);
+    bucket_list_arguments(codec, &query->list);
+}
+
+static void bucket_lookups_results(struct codec *codec, void *argument)
+{
+    struct bucket_lookups_query *query = argument;
+    bucket_list_results(codec, &query->list);
+    query->lookups.max = LOOKUPS_BYTES_MAX;
+    query_value_walk(codec, &(struct query_value){.out = &query->lookups}, LOOKUPS_BYTES_MAX);
+}
+
+const struct query_type bucket_lookups_query = {
+    .bytes = sizeof(struct bucket_lookups_query),
+    .is_scan = true,
+    .run = bucket_lookups_run,
+    .arguments = bucket_lookups_arguments,
+    .results = bucket_lookups_results,
+    .release = bucket_lookups_release,
+};
+
 static enum err unfinished_buckets_run(struct lane *lane, struct state *state, void *argument)
 {
     struct bucket_list_query *query = argument;

@@ -37,6 +37,18 @@ struct bucket_list_query {
 };
 extern const struct query_type bucket_list_query, snapshot_buckets_query, unfinished_buckets_query;
 
+/* meta_bucket_list with a meta_bucket_lookup of each bucket. FEATURE_LIST_DETAILS. */
+enum { BUCKET_LOOKUPS_BYTES = 512 << 10 }; /* the bucket that reaches it is the last of its page */
+struct bucket_lookups_query {
+    struct bucket_list_query list;
+    uint32_t kinds;
+
+    /* For each bucket of the page, a length and the results of bucket_lookup_query; they are empty
+     * unless it is live. */
+    struct bytes lookups;
+};
+extern const struct query_type bucket_lookups_query;
+
 /* meta_bucket_config_find */
 struct bucket_config_query {
     uint64_t bucket_id;

@@ -1,7 +1,9 @@
 /* See query_object.h. */
 #include "query_object.h"
 
+#include "list_builder.h"
 #include "meta/chunks.h"
+#include "meta/list_details.h"
 #include "prefix_locks.h"
 #include "state_rewrap.h"
 #include "state_snapshot.h"
@@ -336,6 +338,29 @@ static void walk_list_entry(struct codec *codec, struct list_entry *entry)
     codec_number(codec, &entry->upload_id, UINT64_MAX);
 }
 
+/* A snapshot does not change, so its rows can be read again once the page is known. */
+static enum err list_snapshot(struct lane *lane, struct state *state,
+                              const struct list_query *query, struct list_page **out_page)
+{
+    if (!query->with_details)
+        return state_snapshot_list(lane, state, query, out_page);
+    struct version_ref ref = {VERSION_IN_SNAPSHOT, query->snapshot};
+    AUTO_VALUE(list_builder) builder = list_builder_empty();
+    AUTO(list_page) page = NULL;
+    TRY(state_snapshot_list(lane, state, query, &page));
+    while (builder.count < page->count && !list_is_full(&builder)) {
+        const struct list_entry *entry = &page->entries[builder.count];
+        AUTO(object) object = NULL;
+        enum err err =
+            state_object_find(lane, state, query->bucket_id, entry->key, &ref, false, &object);
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+        list_add_found(&builder, entry, object);
+    }
+    builder.has_rename_lock = page->has_rename_lock;
+    *out_page = list_build(&builder, page->truncated || builder.count < page->count);
+    return OK;
+}
+
 static enum err key_list_run(struct lane *lane, struct state *state, void *argument)
 {
     struct key_list_query *query = argument;
@@ -350,7 +375,7 @@ static enum err key_list_run(struct lane *lane, struct state *state, void *argum
     struct prefix_locks *locks = state_prefix_locks(state);
     uint64_t begun = prefix_locks_begin_read(locks);
     if (query->subject == LIST_SNAPSHOT)
-        TRY(state_snapshot_list(lane, state, list, &query->page));
+        TRY(list_snapshot(lane, state, list, &query->page));
     else if (query->subject == LIST_CHANGES)
         TRY(state_snapshot_diff(lane, state, list, query->compared, &query->page));
     else if (query->subject == LIST_VERSIONS || query->subject == LIST_STORED)
@@ -379,6 +404,7 @@ static void key_list_arguments(struct codec *codec, void *argument)
         codec_number(codec, &query->list.snapshot, STAMP_PRESERVED - 1);
     if (query->subject == LIST_CHANGES)
         codec_number(codec, &query->compared, STAMP_PRESERVED - 1);
+    codec_last_flag(codec, &query->list.with_details); /* FEATURE_LIST_DETAILS */
 }
 
 static void key_list_results(struct codec *codec, void *argument)
@@ -392,8 +418,16 @@ static void key_list_results(struct codec *codec, void *argument)
         *query->page =
             (struct list_page){.entries = (struct list_entry *)(query->page + 1), .count = count};
     }
-    for (uint32_t i = 0; i < count; i++)
-        walk_list_entry(codec, &query->page->entries[i]);
+    size_t details_bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct list_entry *entry = &query->page->entries[i];
+        walk_list_entry(codec, entry);
+        if (details_bytes >= PAGE_DETAILS_BYTES)
+            codec_fail(codec);
+        if (query->list.with_details)
+            codec_slice(codec, &entry->details, ENTRY_DETAILS_BYTES_MAX);
+        details_bytes += entry->details.bytes;
+    }
     query_truncated(codec, &query->page->truncated, count, query->list.max);
     /* Feature level 11: one more byte, only if the flag is set. */
     if (codec_reading(codec) ? codec->in.rest.bytes == 0 : !query->page->has_rename_lock)

@@ -3,19 +3,30 @@
 #include "read.h"
 
 struct list_builder {
-    struct list_entry *entries; /* keys are in `keys`, one after the other */
+    struct list_entry *entries; /* their texts are in the next two, one after the other */
     uint32_t count, capacity;
-    struct bytes keys;
+    struct bytes keys, details;
+    bool with_details;   /* list_add_object adds them, and needs a whole row */
     bool may_have_locks; /* otherwise a common prefix needs no value */
     bool has_rename_lock;
 };
 
+/* For entries of other pages. */
+struct list_builder list_builder_empty(void);
+/* For rows. */
 struct list_builder list_builder_for(struct state *state);
 void list_builder_deinit(struct list_builder *builder);
 /* The entry is valid until the next one is added. */
 struct list_entry *list_add(struct list_builder *builder, struct slice key);
 struct list_entry *list_add_object(struct list_builder *builder, struct slice key,
                                    const struct version_row *row);
+void list_add_copy(struct list_builder *builder, const struct list_entry *entry);
+/* Copy an entry that has no details, and give it those of what a lookup of it has found, which may
+ * be NULL or a later version. */
+void list_add_found(struct list_builder *builder, const struct list_entry *entry,
+                    const struct object *found);
+/* Whether the details leave no room for another entry. */
+bool list_is_full(const struct list_builder *builder);
 struct list_page *list_build(const struct list_builder *builder, bool truncated);
 
 /* Where the page begins in a table: at the prefix, or strictly after `after`. With a delimiter,

@@ -2,22 +2,31 @@
 #include "base/array.h"
 #include "list_builder.h"
 #include "list_prefix.h"
+#include "meta/list_details.h"
 #include "read_owned.h"
 #include "snapshot_rows.h"
 #include <assert.h>
 
 /* --- objects and uploads --- */
 
-struct list_builder list_builder_for(struct state *state)
+struct list_builder list_builder_empty(void)
 {
     return (struct list_builder){.keys = {.max = (size_t)META_LIST_MAX * META_KEY_BYTES_MAX},
-                                 .may_have_locks = state_any_rename_lock(state)};
+                                 .details = {.max = PAGE_DETAILS_BYTES_MAX}};
+}
+
+struct list_builder list_builder_for(struct state *state)
+{
+    struct list_builder builder = list_builder_empty();
+    builder.may_have_locks = state_any_rename_lock(state);
+    return builder;
 }
 
 void list_builder_deinit(struct list_builder *builder)
 {
     mem_free(builder->entries);
     bytes_deinit(&builder->keys);
+    bytes_deinit(&builder->details);
 }
 
 struct list_entry *list_add(struct list_builder *builder, struct slice key)
@@ -29,19 +38,78 @@ struct list_entry *list_add(struct list_builder *builder, struct slice key)
     return entry;
 }
 
+void list_add_copy(struct list_builder *builder, const struct list_entry *entry)
+{
+    *list_add(builder, entry->key) = *entry;
+    if (entry->details.bytes > 0)
+        bytes_append(&builder->details, entry->details);
+}
+
+/* To the last entry. */
+static void add_details(struct list_builder *builder, const struct object *object)
+{
+    size_t former_bytes = builder->details.bytes;
+    list_details_encode(&builder->details, object);
+    builder->entries[builder->count - 1].details.bytes = builder->details.bytes - former_bytes;
+}
+
+static void add_details_of_row(struct list_builder *builder, const struct version_row *row)
+{
+    add_details(builder, &(struct object){.stamp = row->stamp,
+                                          .modified_ms = row->modified_ms,
+                                          .bytes = row->bytes,
+                                          .etag = row->etag,
+                                          .checksum = row->checksum,
+                                          .storage_class = row->storage_class,
+                                          .attributes = row->attributes,
+                                          .tags = row->tags,
+                                          .acl = row->acl,
+                                          .encryption = row->encryption});
+}
+
+void list_add_found(struct list_builder *builder, const struct list_entry *entry,
+                    const struct object *found)
+{
+    list_add_copy(builder, entry);
+    if (found == NULL || found->is_marker)
+        return;
+    add_details(builder, found);
+    if (entry->is_prefix)
+        return;
+    struct list_entry *added = &builder->entries[builder->count - 1];
+    added->modified_ms = found->modified_ms;
+    added->bytes = found->bytes;
+    added->etag = found->etag;
+    added->checksum_algorithm = found->checksum.algorithm;
+    added->checksum_type = found->checksum.type;
+    added->storage_class = found->storage_class;
+}
+
+bool list_is_full(const struct list_builder *builder)
+{
+    return builder->details.bytes >= PAGE_DETAILS_BYTES;
+}
+
 struct list_page *list_build(const struct list_builder *builder, bool truncated)
 {
+    assert(!builder->details.overflow);
     size_t entry_bytes = builder->count * sizeof *builder->entries;
-    struct list_page *page = mem_alloc(sizeof *page + entry_bytes + builder->keys.bytes);
+    struct list_page *page =
+        mem_alloc(sizeof *page + entry_bytes + builder->keys.bytes + builder->details.bytes);
     struct list_entry *entries = (struct list_entry *)(page + 1);
-    uint8_t *at = (uint8_t *)(entries + builder->count);
+    uint8_t *keys = (uint8_t *)(entries + builder->count);
+    uint8_t *details = keys + builder->keys.bytes;
     if (entry_bytes > 0)
         memcpy(entries, builder->entries, entry_bytes);
     if (builder->keys.bytes > 0)
-        memcpy(at, builder->keys.data, builder->keys.bytes);
+        memcpy(keys, builder->keys.data, builder->keys.bytes);
+    if (builder->details.bytes > 0)
+        memcpy(details, builder->details.data, builder->details.bytes);
     for (uint32_t i = 0; i < builder->count; i++) {
-        entries[i].key.data = at;
-        at += entries[i].key.bytes;
+        entries[i].key.data = keys;
+        entries[i].details.data = details;
+        keys += entries[i].key.bytes;
+        details += entries[i].details.bytes;
     }
     *page = (struct list_page){.entries = entries,
                                .count = builder->count,
@@ -105,29 +173,42 @@ struct list_entry *list_add_object(struct list_builder *builder, struct slice ke
     entry->checksum_type = row->checksum.type;
     entry->storage_class = row->storage_class;
     builder->has_rename_lock |= row->has_rename_lock;
+    if (builder->with_details && !row->is_marker)
+        add_details_of_row(builder, row);
     return entry;
+}
+
+static enum err decode_row(const struct list_builder *builder, struct slice value,
+                           struct version_row *out_row)
+{
+    return builder->with_details ? version_row_decode(value, out_row)
+                                 : version_row_decode_head(value, out_row);
 }
 
 static enum err list_object(struct list_builder *builder, struct slice key, struct slice value)
 {
     struct version_row row;
-    TRY(version_row_decode_head(value, &row));
+    TRY(decode_row(builder, value, &row));
     (void)list_add_object(builder, key, &row); /* it is complete */
     return OK;
 }
 
-/* The row under the iterator may be the only one of its common prefix. */
-static enum err note_lock(struct list_builder *builder, struct kv_iterator *iterator,
-                          enum row_table table)
+/* The row under the iterator is the first of the common prefix that was just added, and may be its
+ * only one. `is_prefix_itself`: it has no other key than that. */
+static enum err note_first_row(struct list_builder *builder, struct kv_iterator *iterator,
+                               enum row_table table, bool is_prefix_itself)
 {
-    if (!builder->may_have_locks || table != TABLE_CURRENT)
+    bool has_details = builder->with_details && is_prefix_itself;
+    if (!(builder->may_have_locks || has_details) || table != TABLE_CURRENT)
         return OK;
     struct version_row row;
     kv_iterator_settle(iterator);
     if (!kv_iterator_valid(iterator))
         return kv_iterator_error(iterator);
-    TRY(version_row_decode_head(kv_iterator_value(iterator), &row));
+    TRY(decode_row(builder, kv_iterator_value(iterator), &row));
     builder->has_rename_lock |= row.has_rename_lock;
+    if (has_details)
+        add_details_of_row(builder, &row);
     return OK;
 }
 
@@ -167,7 +248,7 @@ static enum err list_row(struct kv_iterator *iterator, enum row_table table,
     if (common.bytes > 0) {
         struct list_entry *entry = list_add(builder, common);
         entry->is_prefix = true;
-        TRY(note_lock(builder, iterator, table));
+        TRY(note_first_row(builder, iterator, table, common.bytes == key.bytes));
         /* The iterator's key moves with it: seek by the copy. */
         struct slice copy =
             slice_skip(bytes_slice(&builder->keys), builder->keys.bytes - entry->key.bytes);
@@ -192,7 +273,7 @@ static enum err list_rows(struct kv_iterator *iterator, enum row_table table,
                           bool *out_truncated)
 {
     list_seek(iterator, table, query);
-    while (builder->count < query->max && kv_iterator_valid(iterator))
+    while (builder->count < query->max && !list_is_full(builder) && kv_iterator_valid(iterator))
         TRY(list_row(iterator, table, query, builder));
     *out_truncated = kv_iterator_valid(iterator);
     return kv_iterator_error(iterator);
@@ -206,6 +287,7 @@ enum err state_list(struct lane *lane, struct state *state, const struct list_qu
     struct list_query clipped = *query;
     clipped.after = slice_first(query->after, META_KEY_BYTES_MAX);
     struct list_builder builder = list_builder_for(state);
+    builder.with_details = query->with_details;
     bool truncated = false;
     enum err err = OK;
     if (query->max > 0 && query->prefix.bytes <= META_KEY_BYTES_MAX) {
@@ -298,7 +380,7 @@ static enum err list_version(struct version_walk *walk, enum row_table table, st
     if (common.bytes > 0) {
         struct list_entry *entry = list_add(walk->builder, common);
         entry->is_prefix = true;
-        TRY(note_lock(walk->builder, iterator, table));
+        TRY(note_first_row(walk->builder, iterator, table, false));
         struct slice keys = bytes_slice(&walk->builder->keys);
         struct slice copy = slice_skip(keys, keys.bytes - entry->key.bytes);
         list_seek_behind(walk->current, TABLE_CURRENT, walk->query, copy);
@@ -309,7 +391,7 @@ static enum err list_version(struct version_walk *walk, enum row_table table, st
     if (!kv_iterator_valid(iterator))
         return kv_iterator_error(iterator);
     struct version_row row;
-    TRY(version_row_decode_head(kv_iterator_value(iterator), &row));
+    TRY(decode_row(walk->builder, kv_iterator_value(iterator), &row));
     struct list_entry *entry = list_add_object(walk->builder, name, &row);
     entry->has_id = row.has_id;
     entry->is_marker = row.is_marker;
@@ -342,7 +424,8 @@ static enum err list_versions(struct version_walk *walk, bool *out_truncated)
             }
             *out_truncated = true;
         }
-        if (!*out_truncated || walk->builder->count == walk->query->max)
+        if (!*out_truncated || walk->builder->count == walk->query->max ||
+            list_is_full(walk->builder))
             return OK;
         TRY(list_version(walk, table, least));
     }
@@ -355,6 +438,7 @@ enum err state_version_list(struct lane *lane, struct state *state, const struct
     struct list_query plain = *query;
     plain.after = slice_first(query->after, META_KEY_BYTES_MAX);
     struct list_builder builder = list_builder_for(state);
+    builder.with_details = query->with_details;
     bool truncated = false;
     enum err err = OK;
     if (query->max > 0 && query->prefix.bytes <= META_KEY_BYTES_MAX) {

@@ -349,7 +349,8 @@ static json_t *describe(enum access_kind kind, struct slice name, struct slice v
     return record;
 }
 
-static enum err list_records(struct io *io, struct meta_client *meta, json_t *response)
+static enum err list_records(struct io *io, struct meta_client *meta, bool with_key_options,
+                             json_t *response)
 {
     static const char *const fields[] = {[ACCESS_USER] = "users",
                                          [ACCESS_GROUP] = "groups",
@@ -358,6 +359,10 @@ static enum err list_records(struct io *io, struct meta_client *meta, json_t *re
     for (enum access_kind kind = ACCESS_USER; kind <= ACCESS_KEY; kind++) {
         AUTO_VALUE(access_iterator) records = {.client = meta, .kind = kind};
         json_t *list = json_object_get(response, fields[kind]);
+        if (kind == ACCESS_KEY && with_key_options) {
+            TRY(admin_keys_add(io, meta, slice_of(NULL, 0), slice_of(NULL, 0), LISTED_MAX, list));
+            continue;
+        }
         while (json_array_size(list) < LISTED_MAX && access_iterator_next(io, &records))
             (void)json_array_append_new(
                 list, describe(kind, records.name, records.value)); /* NULL is skipped */
@@ -371,28 +376,12 @@ static enum err list_records(struct io *io, struct meta_client *meta, json_t *re
     return OK;
 }
 
-/* A lookup for each key, so only on request. */
-static enum err add_key_options(struct io *io, struct meta_client *meta, json_t *keys)
-{
-    for (size_t i = 0; i < json_array_size(keys); i++) {
-        json_t *listed = json_array_get(keys, i), *key = NULL;
-        const char *access_key = json_string_value(json_object_get(listed, "access_key"));
-        enum err err = admin_key_describe(io, meta, slice_of_text(access_key), &key);
-        if (err == ERR_NOT_FOUND) /* removed since it was listed */
-            continue;
-        TRY(err);
-        (void)json_object_update_new(listed, key); /* only memory can fail */
-    }
-    return OK;
-}
-
 struct admin_result admin_list_access(struct io *io, const struct admin_call *call)
 {
     struct access_editor editor = access_editor_of(io, node_gateway(call->node));
     json_auto_t *response = json_pack("{s:[], s:[], s:[s, s, s], s:[]}", "users", "groups",
                                       "policies", "readonly", "readwrite", "writeonly", "keys");
-    enum err err = list_records(io, call->meta, response);
-    if (err == OK && admin_query_switch(call->query, "key-options"))
-        err = add_key_options(io, call->meta, json_object_get(response, "keys"));
+    enum err err =
+        list_records(io, call->meta, admin_query_switch(call->query, "key-options"), response);
     return result_of(&editor, err, response);
 }

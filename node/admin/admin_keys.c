@@ -5,9 +5,10 @@
 #include "base/mem.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/key_options.h"
-#include "meta/iterators.h"
+#include "meta/key_options.h"
 #include "node/audit.h"
 #include "runtime/deadline.h"
+#include "runtime/fan_out.h"
 #include "s3/minio_policy.h"
 
 #include <openssl/crypto.h>
@@ -31,38 +32,59 @@ enum err admin_key_describe(struct io *io, struct meta_client *meta, struct slic
     return err;
 }
 
-static enum err add_key(struct io *io, struct meta_client *meta, struct slice access_key,
-                        json_t *keys)
+struct key_page {
+    struct meta_client *meta;
+    struct slice user;
+    const struct access_record *records;
+    json_t *keys[META_ACCESS_LIST_MAX];
+};
+
+static enum err describe_listed(struct io *io, uint32_t index, void *context)
 {
-    json_t *key = NULL;
-    enum err err = admin_key_describe(io, meta, access_key, &key);
-    if (err == OK)
-        (void)json_array_append_new(keys, key);
+    struct key_page *page = context;
+    const struct access_record *listed = &page->records[index];
+    if (page->user.data != NULL && !slice_equal(listed_key_user(listed), page->user))
+        return OK;
+    enum err err = key_describe_listed(io, page->meta, listed, &page->keys[index]);
     return err == ERR_NOT_FOUND ? OK : err; /* removed since it was listed */
 }
 
-static enum err add_keys(struct io *io, struct meta_client *meta, struct slice user, json_t *keys)
+/* The keys that need further reads make them together, and so share round trips. */
+static enum err add_page(struct io *io, struct meta_client *meta, struct slice user,
+                         const struct access_page *listed, json_t *keys)
 {
-    AUTO_VALUE(access_iterator) all = {.client = meta, .kind = ACCESS_KEY};
-    while (access_iterator_next(io, &all)) {
-        if (slice_equal(all.value, user))
-            TRY(add_key(io, meta, all.name, keys));
-    }
-    return all.err;
+    struct key_page page = {.meta = meta, .user = user, .records = listed->records};
+    enum err err = fan_out_try(io, listed->count, META_ACCESS_LIST_MAX, describe_listed, &page);
+    for (uint32_t i = 0; i < listed->count; i++)
+        (void)json_array_append_new(keys, page.keys[i]); /* NULL is skipped */
+    return err;
+}
+
+enum err admin_keys_add(struct io *io, struct meta_client *meta, struct slice user,
+                        struct slice after, size_t max, json_t *keys)
+{
+    AUTO(access_page) page = NULL;
+    do {
+        AUTO(access_page) former = TAKE(page); /* holds `after` */
+        TRY(meta_key_list(io, meta, after, &page));
+        TRY(add_page(io, meta, user, page, keys));
+        if (page->truncated)
+            after = page->records[page->count - 1].name;
+    } while (page->truncated && json_array_size(keys) < max);
+    while (json_array_size(keys) > max)
+        (void)json_array_remove(keys, max); /* it is there */
+    return OK;
 }
 
 enum err admin_keys_of(struct io *io, struct meta_client *meta, struct slice user,
                        json_t **out_keys)
 {
-    json_t *keys = json_array();
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
-    enum err err = add_keys(io, meta, user, keys);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    if (err == OK)
-        *out_keys = keys;
-    else
-        json_decref(keys);
-    return err;
+    SCOPED_DETACHED_TIMEOUT(io, METADATA_TIMEOUT_NS);
+    json_auto_t *keys = json_array();
+    assert(user.data != NULL);
+    TRY(admin_keys_add(io, meta, user, slice_of(NULL, 0), SIZE_MAX, keys));
+    *out_keys = json_incref(keys);
+    return OK;
 }
 
 /* ERR_NOT_FOUND: there is no such user. */
@@ -83,13 +105,10 @@ static struct admin_result list_all_keys(struct io *io, struct meta_client *meta
     if (after.bytes > META_ACCESS_NAME_BYTES_MAX)
         return admin_error(400, "cannot list the keys: ?after= is too long for an access key");
     SCOPED_TIMEOUT(io, METADATA_TIMEOUT_NS);
-    AUTO_VALUE(access_iterator) all = {.client = meta, .kind = ACCESS_KEY, .after = after};
     json_auto_t *keys = json_array();
-    enum err err = OK;
-    while (err == OK && json_array_size(keys) < PAGE_KEYS_MAX && access_iterator_next(io, &all))
-        err = add_key(io, meta, all.name, keys);
-    if (err != OK || all.err != OK)
-        return admin_failure_of("list the keys", err != OK ? err : all.err);
+    enum err err = admin_keys_add(io, meta, slice_of(NULL, 0), after, PAGE_KEYS_MAX, keys);
+    if (err != OK)
+        return admin_failure_of("list the keys", err);
     json_t *last = json_array_get(keys, PAGE_KEYS_MAX - 1);
     return admin_ok(
         json_pack("{s:O, s:O*}", "keys", keys, "next", json_object_get(last, "access_key")));

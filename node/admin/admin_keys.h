@@ -9,6 +9,10 @@
  * caller releases. ERR_NOT_FOUND: no user has such a key. */
 enum err admin_key_describe(struct io *io, struct meta_client *meta, struct slice access_key,
                             json_t **out_key);
+/* Add such descriptions of the keys behind `after` to an array, until it has `max`. If `user` has
+ * data, only its keys are added. */
+enum err admin_keys_add(struct io *io, struct meta_client *meta, struct slice user,
+                        struct slice after, size_t max, json_t *keys);
 /* The array of such objects, which the caller releases. Reads the keys of all users. */
 enum err admin_keys_of(struct io *io, struct meta_client *meta, struct slice user,
                        json_t **out_keys);

@@ -26,16 +26,9 @@ static void add_if_set(json_t *list, const char *kind, struct slice name, struct
 
 static enum err list_buckets(struct io *io, struct meta_client *meta, json_t *list)
 {
-    AUTO_VALUE(bucket_iterator) buckets = {.client = meta};
-    while (bucket_iterator_next(io, &buckets)) {
-        struct slice name = slice_of_text(buckets.bucket->name);
-        struct bucket found; /* a listing has no settings */
-        enum err err = meta_bucket_find(io, meta, name, &found);
-        if (err == OK)
-            add_if_set(list, "bucket", name, found.limits);
-        else if (err != ERR_NOT_FOUND)
-            return err;
-    }
+    AUTO_VALUE(bucket_iterator) buckets = {.client = meta, .looks_up = true};
+    while (bucket_iterator_next(io, &buckets))
+        add_if_set(list, "bucket", slice_of_text(buckets.bucket->name), buckets.bucket->limits);
     return buckets.err;
 }
 

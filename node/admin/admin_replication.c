@@ -6,12 +6,16 @@
 #include "admin_replication_verify.h"
 #include "base/mem.h"
 #include "gateway/replication_setup.h"
+#include "meta/iterators.h"
 #include "replication_status.h"
+#include "runtime/fan_out.h"
 #include "site.h"
 
 enum {
     BODY_BYTES_MAX = 64 << 10,
-    BUCKETS_PAGE = 200,
+    BUCKETS_PAGE = 200,          /* that have links */
+    EXAMINED_BUCKETS_MAX = 1000, /* for one page */
+    BUCKETS_AT_ONCE = 64,        /* their reads share round trips */
     FAILURES_OF_BUCKET_MAX = 100,
     FAILURES_IN_LIST_MAX = 3,
 };
@@ -63,6 +67,47 @@ static enum err show_bucket(struct io *io, struct call *call)
                                        targets);
 }
 
+/* The buckets of a page that have links. */
+struct linked_page {
+    struct meta_client *meta;
+    uint64_t site_ms_max;
+    struct bucket *buckets; /* room for BUCKETS_PAGE */
+    json_t *targets;        /* an array for each of them */
+};
+
+/* *out_next is the name after which the next page begins, or stays NULL. */
+static enum err find_linked(struct io *io, struct slice after, struct linked_page *page,
+                            char **out_next)
+{
+    AUTO_VALUE(bucket_iterator)
+    buckets = {.client = page->meta,
+               .after = after,
+               .looks_up = true,
+               .kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_REPLICATION)};
+    struct bucket last = {0};
+    for (uint32_t examined = 0; bucket_iterator_next(io, &buckets); examined++) {
+        size_t count = json_array_size(page->targets);
+        if (count == BUCKETS_PAGE || examined == EXAMINED_BUCKETS_MAX) {
+            *out_next = mem_format("%s", last.name);
+            break;
+        }
+        last = *buckets.bucket;
+        if (buckets.lookup.kinds != 0 &&
+            buckets.lookup.values[BUCKET_CONFIG_REPLICATION].bytes == 0)
+            continue;
+        page->buckets[count] = last;
+        (void)json_array_append_new(page->targets, json_array()); /* only memory can fail */
+    }
+    return buckets.err;
+}
+
+static enum err describe_linked(struct io *io, uint32_t index, void *context)
+{
+    struct linked_page *page = context;
+    return replication_status_describe(io, page->meta, &page->buckets[index], FAILURES_IN_LIST_MAX,
+                                       page->site_ms_max, json_array_get(page->targets, index));
+}
+
 static enum err show(struct io *io, struct call *call)
 {
     struct slice after = admin_query_text(call->query, "after");
@@ -70,17 +115,18 @@ static enum err show(struct io *io, struct call *call)
         return refuse(call, "`after` must be the `next` of a response about all buckets");
     if (call->bucket.bytes > 0)
         return show_bucket(io, call);
-    uint64_t site_ms_max = 0;
-    TRY(site_link_time_max(io, call->site, &site_ms_max));
-    AUTO(bucket_page) page = NULL;
-    TRY(meta_bucket_list(io, call->meta, slice_of(NULL, 0), after, BUCKETS_PAGE, &page));
+    AUTO_FREE struct bucket *buckets = mem_alloc_array(BUCKETS_PAGE, sizeof *buckets);
+    json_auto_t *of_buckets = json_array();
+    AUTO_STRING next = NULL;
+    struct linked_page page = {.meta = call->meta, .buckets = buckets, .targets = of_buckets};
+    TRY(site_link_time_max(io, call->site, &page.site_ms_max));
+    TRY(find_linked(io, after, &page, &next));
+    uint32_t count = (uint32_t)json_array_size(of_buckets);
+    TRY(fan_out_try(io, count, BUCKETS_AT_ONCE, describe_linked, &page));
     json_t *targets = json_array();
-    call->response =
-        json_pack("{s:o, s:s?}", "targets", targets, "next",
-                  page->truncated && page->count > 0 ? page->buckets[page->count - 1].name : NULL);
-    for (uint32_t i = 0; i < page->count; i++)
-        TRY(replication_status_describe(io, call->meta, &page->buckets[i], FAILURES_IN_LIST_MAX,
-                                        site_ms_max, targets));
+    for (uint32_t i = 0; i < count; i++)
+        (void)json_array_extend(targets, json_array_get(of_buckets, i)); /* only memory can fail */
+    call->response = json_pack("{s:o, s:s?}", "targets", targets, "next", next);
     return OK;
 }
 

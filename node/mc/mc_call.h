@@ -17,7 +17,8 @@ struct mc_call {
     const struct admin_caller *caller;
     const char *version;
 
-    unsigned status; /* 0 until it fails */
+    char root_key[META_ACCESS_NAME_BYTES_MAX + 1]; /* its access key; empty until it is needed */
+    unsigned status;                               /* 0 until it fails */
     const char *code;
     char message[S3_FAILURE_MESSAGE_BYTES_MAX];
 };

@@ -28,13 +28,16 @@ static char *parent_of(struct mc_call *call, const char *user)
 {
     if (call->status != 0 || strcmp(user, USER_OF_ROOT) != 0)
         return mem_format("%s", user);
+    if (call->root_key[0] != '\0')
+        return mem_format("%s", call->root_key);
     struct identity *root = OPENSSL_secure_zalloc(sizeof *root);
     enum err err = root == NULL
                        ? ERR_BUSY
                        : meta_identity_root(call->io, node_meta_client(call->admin->node), root);
-    char *parent = mem_format("%s", mc_found(call, err) && root != NULL ? root->access_key : user);
+    if (mc_found(call, err) && root != NULL)
+        memcpy(call->root_key, root->access_key, sizeof call->root_key);
     OPENSSL_secure_clear_free(root, sizeof *root);
-    return parent;
+    return mem_format("%s", call->root_key[0] != '\0' ? call->root_key : user);
 }
 
 /* As admin_key_describe, without authorization. The call fails if it is not a service account. */
@@ -241,20 +244,19 @@ json_t *mc_list_keys(struct mc_call *call)
 /* One pass over the keys, where a listing for each user would read all of them again. */
 static void add_all_users(struct mc_call *call, json_t *result, bool with_keys)
 {
-    json_auto_t *access = mc_get(call, "/access");
+    json_auto_t *access = mc_get(call, with_keys ? "/access?key-options=true" : "/access");
     const json_t *users = json_object_get(access, "users");
     const json_t *keys = json_object_get(access, "keys");
     for (size_t i = 0; i < json_array_size(users); i++)
         (void)json_object_set_new(result, mc_text(json_array_get(users, i), "name"),
                                   json_pack("{s:[]}", "serviceAccounts"));
     for (size_t i = 0; with_keys && i < json_array_size(keys) && call->status == 0; i++) {
-        json_auto_t *key = find_key(call, mc_text(json_array_get(keys, i), "access_key"));
+        const json_t *key = json_array_get(keys, i);
         const json_t *of_user = json_object_get(result, mc_text(key, "user"));
-        if (of_user != NULL)
+        bool is_password = strcmp(mc_text(key, "access_key"), mc_text(key, "user")) == 0;
+        if (of_user != NULL && !is_password)
             (void)json_array_append_new(json_object_get(of_user, "serviceAccounts"),
                                         describe(call, key));
-        if (call->status == 404) /* a password, or removed since it was listed */
-            call->status = 0;
     }
 }
 

@@ -2,6 +2,8 @@
 #include "base/mem.h"
 #include "gateway/permissions.h"
 #include "mc_call.h"
+#include "meta/iterators.h"
+#include "s3/policy_dialect.h"
 
 /* --- documents --- */
 
@@ -27,8 +29,26 @@ static json_t *get_policy(struct mc_call *call, const char *name)
     return mc_get(call, target);
 }
 
-static void add_listed(struct mc_call *call, json_t *policies, const char *name)
+static void add_stored(struct mc_call *call, json_t *policies)
 {
+    AUTO_VALUE(access_iterator)
+    stored = {.client = node_meta_client(call->admin->node), .kind = ACCESS_POLICY};
+    while (access_iterator_next(call->io, &stored)) {
+        AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
+        AUTO_STRING name = slice_to_text(stored.name);
+        bytes_append(&text, stored.value);
+        s3_policy_unmark(&text);
+        (void)json_object_set_new(policies, name, /* NULL is skipped */
+                                  json_loadb((const char *)text.data, text.bytes, 0, NULL));
+    }
+    (void)mc_found(call, stored.err); /* it fails the call */
+}
+
+/* A predefined policy, which depends on the dialect. */
+static void add_unless_stored(struct mc_call *call, json_t *policies, const char *name)
+{
+    if (json_object_get(policies, name) != NULL)
+        return;
     json_t *document = get_policy(call, name);
     if (document != NULL)
         (void)json_object_set_new(policies, name, document);
@@ -44,10 +64,12 @@ json_t *mc_list_policies(struct mc_call *call)
     json_auto_t *access = mc_get(call, "/access");
     const json_t *names = json_object_get(access, "policies");
     json_t *policies = json_object();
+    if (mc_permit(call, "GET", "/access/policy?name=readonly", slice_of(NULL, 0)))
+        add_stored(call, policies); /* the right to read a policy is one for all of them */
     for (size_t i = 0; i < json_array_size(names); i++)
-        add_listed(call, policies, json_string_value(json_array_get(names, i)));
+        add_unless_stored(call, policies, json_string_value(json_array_get(names, i)));
     for (size_t i = 0; PERMISSIONS_TEMPLATES[i] != NULL; i++)
-        add_listed(call, policies, PERMISSIONS_TEMPLATES[i]);
+        add_unless_stored(call, policies, PERMISSIONS_TEMPLATES[i]);
     return policies;
 }
 

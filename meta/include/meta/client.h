@@ -192,7 +192,8 @@ struct list_query {
     /* For meta_version_list_range, without a delimiter: each key's versions are followed by the
      * copies that snapshots keep. Look them up with version_ref_of_stored. */
     bool with_preserved;
-    uint32_t max; /* 0..META_LIST_MAX entries, keys and prefixes together */
+    bool with_details; /* for meta_object_list and meta_version_list; see meta/list_details.h */
+    uint32_t max;      /* 0..META_LIST_MAX entries, keys and prefixes together */
 };
 /* Current objects in byte order. With a delimiter each common prefix costs one seek. */
 enum err meta_object_list(struct io *io, struct meta_client *client, const struct list_query *query,

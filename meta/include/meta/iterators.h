@@ -7,16 +7,24 @@
  *     return buckets.err;
  */
 #pragma once
+#include "meta/bucket_lookup.h"
 #include "meta/client.h"
 #include "meta/settings.h"
 
 struct bucket_iterator {
     struct meta_client *client;
-    struct slice prefix;         /* optional */
+    struct slice prefix, after; /* optional; only the first step reads `after` */
+    /* Each bucket is as meta_bucket_lookup finds it, with the values of `kinds`. They come with the
+     * page; below FEATURE_LIST_DETAILS each step reads them. */
+    bool looks_up;
+    uint32_t kinds;
     const struct bucket *bucket; /* valid until the next step */
+    struct bucket_lookup lookup; /* likewise, with `looks_up` */
     enum err err;
-    struct bucket_page *page; /* this and `next` are private */
+    struct bucket_page *page; /* this and the rest are private */
     uint32_t next;
+    struct bytes lookups;
+    struct slice next_lookups;
 };
 /* False at the end, and after a failure, which is then in `err`. */
 bool bucket_iterator_next(struct io *io, struct bucket_iterator *iterator);

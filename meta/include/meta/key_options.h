@@ -14,3 +14,14 @@ enum err meta_key_options_find(struct io *io, struct meta_client *client,
  * there is none). ERR_PRECONDITION: the record differs. */
 enum err meta_key_replace(struct io *io, struct meta_client *client, const struct identity *key,
                           struct slice options, struct slice expected);
+
+/* As meta_access_list of ACCESS_KEY, but the values are only for the next two functions. */
+enum err meta_key_list(struct io *io, struct meta_client *client, struct slice after,
+                       struct access_page **out_page);
+struct slice listed_key_user(const struct access_record *listed);
+/* The key without its secret, and its options. It reads the record only below FEATURE_LIST_DETAILS.
+ * out_options  appended to; has room for META_ACCESS_VALUE_BYTES_MAX.
+ * ERR_NOT_FOUND: the key was removed after it was listed. */
+enum err meta_listed_key_read(struct io *io, struct meta_client *client,
+                              const struct access_record *listed, struct identity *out_key,
+                              struct bytes *out_options);

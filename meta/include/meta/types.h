@@ -395,6 +395,7 @@ struct list_entry {
     struct object_lock lock;
     /* uploads: */
     uint64_t upload_id;
+    struct slice details; /* if the query asks for them; see meta/list_details.h */
 };
 
 /* One allocation with everything its entries point to. */

@@ -6,15 +6,14 @@ machine. Exits with 1 if one has grown by more than its limit. `./dev full reque
 """
 
 import argparse
-import collections
 import pathlib
 import random
 import re
-import subprocess
 import sys
 import tempfile
 import time
 
+from callgrind import Callgrind, Profile
 from cost import CURRENT, ROOT, harness
 
 # isort: split
@@ -24,31 +23,17 @@ WARM_UP, REQUESTS, BATCHES = 50, 200, 3
 SETTLE_SECONDS = 5  # for the background work that follows a start
 GROWTH_MAX = {"instructions": 0.03, "allocations": 0.10, "system calls": 0.10}
 ALLOCATORS = {"malloc", "calloc", "realloc", "posix_memalign", "aligned_alloc", "memalign"}
-CALLGRIND = "--tool=callgrind --instr-atstart=no --max-stackframe=200000 --collect-systime=yes --compress-strings=no"
 # How often a thread waits, wakes another or reads the clock depends on the load. slow_clock.c uses syscall().
 TIMING = re.compile(r"poll|futex|lll_lock|pthread_|sched_yield|time|^syscall$")
-# Callgrind counts an instruction for each byte of `rep stosb` and `rep movsb`, which would hide all other changes.
-TUNABLES = "glibc.cpu.x86_rep_stosb_threshold=0x10000000:glibc.cpu.x86_rep_movsb_threshold=0x10000000"
 
 
-def read_profile(path: pathlib.Path) -> dict[str, float]:
-    """Per request. See "Callgrind Format Specification" in the manual of Valgrind."""
-    totals: collections.Counter[str] = collections.Counter()
-    names = {}
-    lines = iter(path.read_text().splitlines())
-    for line in lines:
-        kind, _, value = line.partition("=")
-        if kind in ("fn", "cfn"):
-            names[kind] = value.split("'")[0]  # without the depth of recursion
-        elif kind == "calls":
-            next(lines)  # the cost of the callee, which has its own lines
-            if names["cfn"] in ALLOCATORS and names["fn"] not in ALLOCATORS:
-                totals["allocations"] += int(value.split()[0])
-        elif costs := re.match(r"[-+*\d]+ (\d+) ?(\d*)", line):
-            totals["instructions"] += int(costs[1])
-            if costs[2] and not TIMING.search(names["fn"]):
-                totals["system calls"] += int(costs[2])
-    return {name: totals[name] / REQUESTS for name in GROWTH_MAX}
+def per_request(profile: Profile) -> dict[str, float]:
+    allocations = (
+        n for (caller, callee), n in profile.calls.items() if callee in ALLOCATORS and caller not in ALLOCATORS
+    )
+    system_calls = (n for function, n in profile.system_calls.items() if not TIMING.search(function))
+    totals = {"instructions": profile.instructions, "allocations": sum(allocations), "system calls": sum(system_calls)}
+    return {name: total / REQUESTS for name, total in totals.items()}
 
 
 def send(connection: Connection, method: str, first: int, count: int, data: bytes) -> None:
@@ -72,35 +57,23 @@ def store_objects(server: harness.Server, data: bytes) -> None:
 def measure(binary: pathlib.Path, method: str, folder: pathlib.Path, logs: bool, data: bytes) -> dict[str, float]:
     """In a process of its own, because the deferred work of writes would count toward reads."""
     folder.mkdir(parents=True)
-    switch = folder / "switch"
-    switch.write_text("0")
     harness.BINARY = binary
     flags = ["--io", "threads", "--reactors", "1", *(["--request-log", str(folder / "requests")] if logs else [])]
     server = harness.Server(folder / "drive", folder / "log", flags)
     store_objects(server, data)
-    pipes = f"--vgdb-prefix={folder}/vgdb"
-    server.wrapper = ["valgrind", *CALLGRIND.split(), pipes, f"--callgrind-out-file={folder}/profile"]
-    server.environment = {"SLOW_CLOCK": str(switch), "LD_PRELOAD": f"{ROOT}/build/release/tests/bench/libslow_clock.so"}
-    server.environment["GLIBC_TUNABLES"] = TUNABLES
-
-    def control(*words: str) -> None:
-        subprocess.run(["vgdb", pipes, f"--pid={server.pid}", *words], check=True, capture_output=True, timeout=120)
-
+    counter, batches = Callgrind(server, folder), []
     try:
         with Connection(server.start()) as connection:
             time.sleep(SETTLE_SECONDS)
             send(connection, "GET", 0, WARM_UP, data)
-            with switch.open("r+") as file:
-                file.write("1")
-            control("instrumentation", "on")
+            counter.begin()
             send(connection, method, WARM_UP, WARM_UP, data)
-            control("zero")
+            counter.zero()
             for batch in range(BATCHES):
                 send(connection, method, 2 * WARM_UP + batch * REQUESTS, REQUESTS, data)
-                control("dump")
+                batches.append(per_request(counter.dump()))
     finally:
         server.kill9()
-    batches = [read_profile(folder / f"profile.{batch + 1}") for batch in range(BATCHES)]
     return {name: min(one[name] for one in batches) for name in GROWTH_MAX}  # stray work only adds
 
 

@@ -1,4 +1,4 @@
-/* Preloaded by request_counts.py, to keep a server's periodic work out of its counts. Once the
+/* Preloaded by callgrind.py, to keep a server's periodic work out of its counts. Once the
  * first byte of the file that SLOW_CLOCK names is '1', the monotonic clocks run a thousand times
  * slower. The date stays right. */
 #include <dlfcn.h>

@@ -20,6 +20,7 @@ simulation_stages=(
 # come first.
 full_stages=(
     "request-counts   instructions, allocations and system calls per request, against 0.14.0"
+    "scaling          the cost of each request with 20 times the users, buckets, parts and keys"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "e2e-reactors     the tests of I/O, HTTP, durability and a cluster with 32 reactors"
     "no-io-uring      the same tests, and the unit tests of I/O, with io_uring blocked"
@@ -192,6 +193,13 @@ stage_request_counts() {
     venv e2e
     released=$(tests/tools/build_revision.sh d715903)
     build/venv/bin/python -B tests/bench/request_counts.py "$released"
+}
+
+stage_scaling() {
+    need valgrind
+    build shale slow_clock
+    venv e2e
+    build/venv/bin/python -B tests/bench/scaling.py
 }
 
 stage_thread_shares() {

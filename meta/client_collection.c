@@ -3,7 +3,7 @@
 
 #include "all_ranges.h"
 #include "free_list_calls.h"
-#include "meta/manifest.h"
+#include "meta/features.h"
 #include "query_references.h"
 #include "references.h"
 

@@ -4,6 +4,7 @@
 #include "meta/append.h"
 #include "meta/bucket_lookup.h"
 #include "meta/chunks.h"
+#include "meta/features.h"
 #include "meta/manifest.h"
 #include "meta/prefix_crc.h"
 #include "query_object.h"

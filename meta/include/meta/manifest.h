@@ -5,9 +5,6 @@
  * (meta/collection.h). A download can therefore begin before it knows all its blocks (I55). */
 #pragma once
 #include "meta/client.h"
-#include "meta/features.h"
-
-#define FEATURE_GUARDED_MANIFESTS ((enum feature)FEATURE_LEVEL_15)
 
 /* The part with this number, and the offset of its first byte in the object.
  * ERR_NOT_FOUND. ERR_STALE: the version is gone. */

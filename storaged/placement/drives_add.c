@@ -29,6 +29,7 @@ struct adding {
     struct roster_found found;
     bool fast;
     struct known_drive *occupant; /* the drive that the table has at the path, or NULL */
+    bool awaits_release;          /* it was refused, but need not be in a moment */
 };
 
 static enum err refuse(const struct adding *adding, const char *refusal)
@@ -199,8 +200,7 @@ static enum err format(struct io *io, const struct adding *adding)
 /* --- a drive --- */
 
 /* I451, for a drive that has been open in this process. */
-static enum err await_release(struct io *io, const struct adding *adding,
-                              const struct drive *former)
+static enum err check_released(struct adding *adding, const struct drive *former)
 {
     if (!atomic_load(&former->health.fenced))
         return refuse(adding, "its drive is in use at another path; check `shale admin drives`");
@@ -209,8 +209,7 @@ static enum err await_release(struct io *io, const struct adding *adding,
         adding->found.superblock->mount_counter <= former->superblock->mount_counter)
         return refuse(adding,
                       "its drive is quarantined; attach the original and restart the server");
-    for (unsigned i = 0; i < RELEASE_POLLS && !former->is_released; i++)
-        TRY(io_sleep_ms(io, RELEASE_POLL_MS));
+    adding->awaits_release = !former->is_released;
     return former->is_released
                ? OK
                : refuse(
@@ -218,7 +217,7 @@ static enum err await_release(struct io *io, const struct adding *adding,
                      "earlier I/O on the drive has not ended; check the kernel log, and try again");
 }
 
-static enum err reopen(struct io *io, const struct adding *adding)
+static enum err reopen(struct io *io, struct adding *adding)
 {
     struct storage *storage = adding->storage;
     const char *path = adding->result->path;
@@ -231,7 +230,7 @@ static enum err reopen(struct io *io, const struct adding *adding)
     if (drive_return_refusal(verdict) != NULL)
         return refuse(adding, drive_return_refusal(verdict));
     if (target != NULL && target->drive != NULL)
-        TRY(await_release(io, adding, target->drive));
+        TRY(check_released(adding, target->drive));
     if (verdict == RETURN_JOINS && (known == NULL || known->state == ROSTER_LOST))
         TRY(check_table_room(adding));
     adding->result->outcome = DRIVE_REOPENED;
@@ -297,6 +296,23 @@ static enum err add(struct io *io, struct adding *adding)
     return adding->found.kind == DRIVE_EMPTY ? format(io, adding) : reopen(io, adding);
 }
 
+/* The tasks that release a fenced drive need the lock too, so it is not held between attempts. */
+static enum err add_when_released(struct io *io, struct adding *adding)
+{
+    for (unsigned attempt = 0;; attempt++) {
+        TRY(fiber_mutex_lock(io, &adding->storage->membership));
+        enum err err = add(io, adding);
+        fiber_mutex_unlock(io, &adding->storage->membership);
+        if (!adding->awaits_release || attempt == RELEASE_POLLS)
+            return err;
+        drives_free_found(&adding->found);
+        adding->found = (struct roster_found){0};
+        adding->awaits_release = false;
+        adding->result->refusal = NULL;
+        TRY(io_sleep_ms(io, RELEASE_POLL_MS));
+    }
+}
+
 /* Now, because the watch may be waiting for a quorum that needs this drive, and the operator's next
  * command expects the metadata to know it. */
 static void announce(struct io *io, struct storage *storage)
@@ -333,11 +349,7 @@ enum err storage_add_drive(struct io *io, struct storage *storage, const char *d
         return refuse(&adding, "the path is too long");
     fiber_group_enter(&storage->background); /* a stop waits for it */
     snprintf(out->path, sizeof out->path, "%s", path_in_use(storage, directory));
-    enum err err = fiber_mutex_lock(io, &storage->membership);
-    if (err == OK) {
-        err = add(io, &adding);
-        fiber_mutex_unlock(io, &storage->membership);
-    }
+    enum err err = add_when_released(io, &adding);
     drives_free_found(&adding.found);
     if (out->outcome != DRIVE_UNCHANGED && !atomic_load(&storage->stopping))
         announce(io, storage);

@@ -1,6 +1,7 @@
 /* See meta/iterators.h. */
 #include "meta/iterators.h"
 
+#include "base/compare.h"
 #include "calls.h"
 #include "meta/features.h"
 #include "query_bucket.h"
@@ -12,14 +13,15 @@ static enum err read_buckets(struct io *io, struct bucket_iterator *iterator, st
     struct meta_client *client = iterator->client;
     bytes_deinit(&iterator->lookups);
     iterator->next_lookups = slice_of(NULL, 0);
+    uint32_t max = BUCKETS_PER_PAGE;
+    if (iterator->bucket == NULL && iterator->expected_count != 0) /* the first page */
+        max = MIN(max, iterator->expected_count);
     enum err err = iterator->looks_up ? client_require_level(io, client, FEATURE_LIST_DETAILS) : OK;
     if (!iterator->looks_up || err == ERR_UNSUPPORTED)
-        return meta_bucket_list(io, client, iterator->prefix, after, BUCKETS_PER_PAGE,
-                                &iterator->page);
+        return meta_bucket_list(io, client, iterator->prefix, after, max, &iterator->page);
     TRY(err);
     struct bucket_lookups_query query = {
-        .list = {.prefix = iterator->prefix, .after = after, .max = BUCKETS_PER_PAGE},
-        .kinds = iterator->kinds};
+        .list = {.prefix = iterator->prefix, .after = after, .max = max}, .kinds = iterator->kinds};
     TRY(client_query(io, client, &bucket_lookups_query, &query));
     iterator->page = query.list.page;
     iterator->lookups = query.lookups;

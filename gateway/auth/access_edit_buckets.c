@@ -9,6 +9,15 @@
 #include "s3/policy_dialect.h"
 #include "s3/statement.h"
 
+/* The policy after the edit, or NULL if that changes nothing. An unreadable one grants nothing. */
+static json_t *edited(struct slice stored, policy_edit_fn *edit, const void *context)
+{
+    json_auto_t *before = statement_document(stored);
+    json_auto_t *after = json_deep_copy(before);
+    edit(after, context);
+    return before == NULL || json_equal(before, after) ? NULL : json_incref(after);
+}
+
 /* ERR_STALE: it was changed concurrently. ERR_NOT_FOUND: there is no policy, or no bucket. */
 static enum err edit_once(struct access_editor *editor, const struct bucket *bucket,
                           policy_edit_fn *edit, const void *context)
@@ -16,11 +25,9 @@ static enum err edit_once(struct access_editor *editor, const struct bucket *buc
     AUTO_VALUE(bytes) stored = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     TRY(meta_bucket_config_find(editor->io, editor->meta, bucket->id, BUCKET_CONFIG_POLICY,
                                 &stored));
-    json_auto_t *before = statement_document(bytes_slice(&stored));
-    json_auto_t *after = json_deep_copy(before);
-    edit(after, context);
+    json_auto_t *after = edited(bytes_slice(&stored), edit, context);
     const json_t *statements = json_object_get(after, "Statement");
-    if (before == NULL || json_equal(before, after)) /* an unreadable policy grants nothing */
+    if (after == NULL)
         return OK;
     /* The members keep their order, so the mark of a dialect stays in its place. */
     AUTO_STRING text = json_array_size(statements) > 0 ? json_dumps(after, JSON_COMPACT) : NULL;
@@ -62,12 +69,24 @@ static void remove_names(json_t *document, const void *names)
     }
 }
 
+/* A lookup can lack a value that was asked for. */
+static bool may_name(const struct bucket_lookup *listed, const json_t *names)
+{
+    if ((listed->kinds & BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY)) == 0)
+        return true;
+    json_auto_t *after =
+        edited(bytes_slice(&listed->values[BUCKET_CONFIG_POLICY]), remove_names, names);
+    return after != NULL;
+}
+
 enum err editor_remove_grants(struct access_editor *editor, const json_t *names)
 {
-    AUTO_VALUE(bucket_iterator) buckets = {.client = editor->meta, .looks_up = true};
+    AUTO_VALUE(bucket_iterator)
+    buckets = {
+        .client = editor->meta, .looks_up = true, .kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY)};
     while (bucket_iterator_next(editor->io, &buckets)) {
         uint32_t write_count = editor->write_count;
-        if (buckets.bucket->has_policy)
+        if (buckets.bucket->has_policy && may_name(&buckets.lookup, names))
             TRY(access_bucket_policy_edit(editor, buckets.bucket, remove_names, names));
         if (editor->write_count > write_count)
             log_info("gateway: ended the grants of a removed user or key name=%s bucket=%s",

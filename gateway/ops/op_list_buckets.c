@@ -62,6 +62,7 @@ static enum s3_error write_buckets(struct io *io, struct context *context, struc
     AUTO_VALUE(bucket_iterator)
     buckets =
         bucket_filter_iterator(context, &query->filter, query->prefix, bytes_slice(&query->after));
+    buckets.expected_count = query->max + 1; /* which shows whether more follow */
     *out_written = 0;
     while (bucket_iterator_next(io, &buckets)) {
         const struct bucket *bucket = buckets.bucket;

@@ -1,13 +1,14 @@
 /* OPEN and GETFILEBLOCKLOCATIONS. */
 #include "webhdfs_tree.h"
 
+#include "base/compare.h"
 #include "object_download.h"
 #include "object_find.h"
 #include "storaged/locate.h"
 
 #include <inttypes.h>
 
-enum { EXTENTS_MAX = 256 };
+enum { EXTENTS_MIN = 4, EXTENTS_MAX = 256 }; /* of a page; they double */
 
 /* `run_open` responds for an open file, which is empty. */
 static enum s3_error run_on_file(struct io *io, struct webhdfs_call *call,
@@ -182,8 +183,9 @@ static enum s3_error write_blocks(struct io *io, struct webhdfs_call *call,
         return write_location(io, call, (struct range){0, object->bytes}, NULL, &count);
     for (uint64_t at = range.offset, end = at + range.bytes; at < end;) {
         AUTO(extent_page) page = NULL;
-        enum err err = meta_object_extents(io, call->context->gateway->options.meta, object, at,
-                                           EXTENTS_MAX, &page);
+        enum err err =
+            meta_object_extents(io, call->context->gateway->options.meta, object, at,
+                                (uint32_t)MIN(EXTENTS_MIN + count, (uint64_t)EXTENTS_MAX), &page);
         if (err == ERR_STALE || (err == OK && page->count == 0))
             return S3_FAIL(S3_SLOW_DOWN, "the object was overwritten");
         TRY(s3_error_from(err, "object extents"));

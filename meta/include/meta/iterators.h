@@ -18,6 +18,7 @@ struct bucket_iterator {
      * page; below FEATURE_LIST_DETAILS each step reads them. */
     bool looks_up;
     uint32_t kinds;
+    uint32_t expected_count;     /* optional: the caller probably stops after so many */
     const struct bucket *bucket; /* valid until the next step */
     struct bucket_lookup lookup; /* likewise, with `looks_up` */
     enum err err;

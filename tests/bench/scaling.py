@@ -19,7 +19,7 @@ from cost import ROOT, harness
 from scaling_cases import CASES, S3_OMITTED, Case
 from scaling_store import Store
 
-SCALE, GROWTH_MAX, RUNS = 20, 3, 2
+SCALE, GROWTH_MAX = 20, 3
 ROUND_TRIPS = ("meta_group_query", "meta_group_propose")
 ANSWER_BYTES_MIN = 1024  # below it, the length of an answer says nothing about its items
 
@@ -31,41 +31,48 @@ class Cost:
     answer_bytes: int
 
 
-def measure_case(store: Store, counter: Callgrind, case: Case) -> Cost:
-    """The least of several runs, because cold caches and stray work only add."""
-    costs = []
-    for _ in range(RUNS):
-        call = case.prepare(store)
-        counter.zero()
+class CountedStore(Store):
+    def begin(self) -> None:
+        self.server.start()
+        self.fill()
+        self.server.stop()
+        self.counter = Callgrind(self.server, self.folder)
+        self.server.start()
+        self.counter.begin()
+
+    def measure(self, case: Case, warms_up: bool) -> Cost:
+        if warms_up:
+            case.prepare(self)()
+        call = case.prepare(self)
+        self.counter.zero()
         answer = call()
-        profile = counter.dump()
+        profile = self.counter.dump()
         trips = sum(count for (_, callee), count in profile.calls.items() if callee in ROUND_TRIPS)
-        costs.append(Cost(profile.instructions, trips, len(answer)))
-    return Cost(min(one.instructions for one in costs), min(one.round_trips for one in costs), costs[-1].answer_bytes)
+        return Cost(profile.instructions, trips, len(answer))
 
 
-def measure(folder: pathlib.Path, scale: int, cases: list[Case]) -> list[Cost]:
-    store = Store(folder / f"scale-{scale}", scale)
-    try:
-        store.server.start()
-        store.fill()
-        store.server.stop()
-        counter = Callgrind(store.server, store.folder)
-        store.server.start()
-        counter.begin()
-        store.connect()
-        return [measure_case(store, counter, case) for case in cases]
-    finally:
-        store.server.kill9()
+def answer_growth(small: Cost, large: Cost) -> float:
+    return max(large.answer_bytes / max(small.answer_bytes, ANSWER_BYTES_MIN), 1)
 
 
-def passes(case: Case, small: Cost, large: Cost) -> bool:
-    longer = max(large.answer_bytes / max(small.answer_bytes, ANSWER_BYTES_MIN), 1)
-    growth = large.instructions / small.instructions / longer
-    holds = growth <= GROWTH_MAX and large.round_trips <= GROWTH_MAX * max(small.round_trips, 2)
-    figures = f"{small.instructions:13,} {growth:6.2f} {small.round_trips:6} {large.round_trips:6} {longer:6.1f}"
-    print(f"{'' if holds else 'FAILED '}{case.name}".ljust(72), figures)
-    return holds
+def growth(small: Cost, large: Cost) -> float:
+    return large.instructions / small.instructions / answer_growth(small, large)
+
+
+def holds(small: Cost, large: Cost) -> bool:
+    return growth(small, large) <= GROWTH_MAX and large.round_trips <= GROWTH_MAX * max(small.round_trips, 2)
+
+
+def passes(pool: concurrent.futures.Executor, stores: list[CountedStore], case: Case) -> bool:
+    """Stray work can only add to a cost, so a case that fails is measured once more."""
+    small, large = pool.map(lambda store: store.measure(case, warms_up=True), stores)
+    if not holds(small, large):
+        large = stores[-1].measure(case, warms_up=False)
+    assert case.name != "GetObject" or small.round_trips > 0, "cannot count round trips"
+    figures = f"{small.instructions:13,} {growth(small, large):6.2f} {small.round_trips:6} {large.round_trips:6}"
+    name = case.name if holds(small, large) else f"FAILED {case.name}"
+    print(f"{name:72} {figures} {answer_growth(small, large):6.1f}", flush=True)
+    return holds(small, large)
 
 
 def operations_without_a_case() -> set[str]:
@@ -85,13 +92,19 @@ def main() -> int:
     cases = [case for case in CASES if re.search(arguments.only, case.name)]
     harness.Server.small_segments = False
     harness.START_SECONDS_MAX = 300
-    with tempfile.TemporaryDirectory(dir=ROOT / "build") as scratch, concurrent.futures.ThreadPoolExecutor() as pool:
-        small, large = pool.map(
-            lambda scale: measure(arguments.keep or pathlib.Path(scratch), scale, cases), (1, SCALE)
-        )
-    assert any(cost.round_trips > 0 for cost in small), "cannot count round trips"
     print(f"{'':72} {'instructions':>13} {'growth':>6} {'round trips':>13} {'answer':>6}")
-    failed = [passes(*row) for row in zip(cases, small, large, strict=True)].count(False)
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as scratch, concurrent.futures.ThreadPoolExecutor() as pool:
+        folder = arguments.keep or pathlib.Path(scratch)
+        stores = [CountedStore(folder / f"scale-{scale}", scale) for scale in (1, SCALE)]
+        try:
+            for store in stores:
+                store.begin()
+            for store in stores:
+                store.connect()
+            failed = [passes(pool, stores, case) for case in cases].count(False)
+        finally:
+            for store in stores:
+                store.server.kill9()
     print(f"{failed} failed, {len(cases) - failed} passed")
     return 1 if failed else 0
 

@@ -93,6 +93,16 @@ static struct plan_step follow_leader_hint(const struct plan_view *view)
     return (struct plan_step){0};
 }
 
+/* Without one a new replica could not join, and it would take the place of a voter that a drive
+ * which has missed a split is about to create (I94). */
+static bool has_quorum(const struct plan_view *view)
+{
+    uint32_t running = 0;
+    for (uint32_t i = 0; i < view->membership.voter_count; i++)
+        running += plan_find(view, view->membership.voters[i]) != NULL;
+    return running > view->membership.voter_count / 2;
+}
+
 struct plan_step plan_next(const struct plan_view *view)
 {
     const struct plan_replica *leader = plan_find(view, view->leader);
@@ -108,7 +118,7 @@ struct plan_step plan_next(const struct plan_view *view)
     if (leader->leaving)
         return replace_leader(view);
     if (plan_assess(view).makes) /* before any copy is given up */
-        return (struct plan_step){.kind = PLAN_MAKE};
+        return (struct plan_step){.kind = has_quorum(view) ? PLAN_MAKE : PLAN_WAIT};
     choice = plan_choose(view);
     if (choice.why != NULL)
         return change(view, &choice.members, choice.why);

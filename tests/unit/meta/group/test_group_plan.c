@@ -638,6 +638,26 @@ static void the_second_copy_of_a_sole_voter_is_given_up_only_for_one_that_fits(v
     }
 }
 
+static void no_replica_is_made_without_a_quorum(void **state)
+{
+    (void)state;
+    struct plan_view view = {
+        .membership = {.voters = {1, 2, 3}, .voter_count = 3},
+        .leader = 1,
+        .replicas = {{.id = 1, .host = 1, .runs = true, .ready = true},
+                     {.id = 2, .host = 1, .runs = true, .ready = true}},
+        .replica_count = 2,
+        .hosts = 1,
+        .own_host = 1,
+        .drives = 3,
+        .drives_able = 3,
+        .place = true,
+    };
+    assert_int_equal(plan_next(&view).kind, PLAN_MAKE);
+    view.replicas[1].runs = false;
+    assert_int_equal(plan_next(&view).kind, PLAN_WAIT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -654,6 +674,7 @@ int main(void)
         cmocka_unit_test(an_unknown_location_is_no_reason_to_become_a_voter),
         cmocka_unit_test(a_voter_leaves_a_full_host_for_one_that_is_online),
         cmocka_unit_test(a_replacement_votes_while_another_voter_is_still_gone),
+        cmocka_unit_test(no_replica_is_made_without_a_quorum),
         cmocka_unit_test(a_voter_is_given_up_only_if_a_majority_without_it_commits),
         cmocka_unit_test(the_second_copy_of_a_sole_voter_is_given_up_only_for_one_that_fits),
     };

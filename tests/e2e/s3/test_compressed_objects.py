@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import json
+import pathlib
 import random
 import shutil
 import zlib
@@ -224,12 +225,14 @@ def check(host, bodies):
 
 def test_damaged_and_missing_shards_are_decoded(new_server, tmp_path):
     server, bodies = six_drives(new_server, tmp_path)
+    shards = json.loads(server.admin("/where?bucket=data&key=log")[1])["places"][0]["shards"]
+    missing, damaged = (pathlib.Path(shard["directory"]) for shard in shards[:2])  # of data, not of parity
     server.stop()
-    for path in (server.directories[1] / "segments").iterdir():
+    for path in (damaged / "segments").iterdir():
         start = path.read_bytes().find(b"SHALEREC")
         for offset in range(start + 8192, min(path.stat().st_size, 2 * MIB), 30_000) if start >= 0 else ():
             flip(path, offset)
-    shutil.rmtree(server.directories[0])
+    shutil.rmtree(missing)
     check(server.start(), bodies)
     assert server.metrics()["shale_reads_decoded_total"] > 0
 

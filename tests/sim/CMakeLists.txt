@@ -41,7 +41,7 @@ target_link_libraries(sim_interrupted PRIVATE PkgConfig::JANSSON)
 target_link_libraries(sim_stalls PRIVATE PkgConfig::JANSSON)
 target_link_libraries(sim_survivor PRIVATE PkgConfig::JANSSON)
 target_link_options(sim_interrupted PRIVATE
-                    LINKER:--wrap=meta_group_propose)
+                    LINKER:--wrap=meta_group_propose LINKER:--wrap=fan_out_try)
 shale_see_private(sim_interrupted meta)
 shale_see_private(sim_protocol gateway)
 shale_see_private(sim_range_recovery meta)

@@ -5,6 +5,7 @@
  * sim_interrupted [FIRST_SEED [SEEDS [STORY]]] */
 #include "base/mem.h"
 #include "base/text.h"
+#include "runtime/fan_out.h"
 #include "server_calls.h"
 #include "sim_admin_call.h"
 #include "sim_story_ranges.h"
@@ -38,6 +39,19 @@ enum err __wrap_meta_group_propose(struct io *io, struct meta_group *group, stru
     TRY(__real_meta_group_propose(io, group, command, out_result));
     trap.commits_left -= io_self(io) == trap.fiber;
     return stop_if_due(io);
+}
+
+__typeof__(fan_out_try) __real_fan_out_try, __wrap_fan_out_try;
+
+/* The trap follows one fiber, which therefore makes the calls itself. */
+enum err __wrap_fan_out_try(struct io *io, uint32_t count, uint32_t width, fan_out_try_fn *fn,
+                            void *context)
+{
+    if (io_self(io) != trap.fiber)
+        return __real_fan_out_try(io, count, width, fn, context);
+    for (uint32_t i = 0; i < count; i++)
+        TRY(fn(io, i, context));
+    return OK;
 }
 
 /* --- requests --- */

@@ -325,6 +325,7 @@ def hundred_hosts():
         "hosts": [host | {"id": name, "address": name, "zone": "abc"[i % 3]} for i, name in enumerate(names)],
         "network": {"links": links, "hosts": [{"host": names[7], "state": "network"}]},
         "health": "error",
+        "shared": None,  # unlike the drives of the test's hosts
         "problems": [problem | {"message": f"the link to {name} drops large packets"} for name in names[:17]],
     }, {"drives": [], "others": drives}
 

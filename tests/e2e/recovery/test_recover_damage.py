@@ -33,6 +33,9 @@ def damage(drive, pattern, marker):
 
 
 def corrupt(drive, replica, key):
+    """Beyond repair."""
+    for parity in drive.glob(f"{replica}/state/*/*.blob.parity"):
+        parity.unlink()
     damage(drive, f"{replica}/state/*/*.blob", INLINE[key][5000:5032])
 
 

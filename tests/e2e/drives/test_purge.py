@@ -285,13 +285,14 @@ def test_restarts_do_not_put_off_the_purge_and_an_idle_store_is_left_alone(new_s
     objects = Objects([server.start()])
     objects.put(names(30))
     objects.kill_some()
-    assert eventually(lambda: marks(server))
+    assert eventually(lambda: marks(server)) and not objects.are_purged()
+    owed = set(marks(server))
     for hours in (5, 10, 15):
-        assert not objects.are_purged()
+        assert owed <= set(marks(server))  # the data can go sooner, in a compaction that a start sets off
         server.kill9()
         clocks.set_clock(server, hours, "h")
         server.start()
-    assert eventually(objects.are_purged, 120, step=1)
+    assert eventually(lambda: not owed & set(marks(server)) and objects.are_purged(), 120, step=1)
 
     # The next purge covers the last entries after that start, and then none is owed.
     while eventually(lambda: marks(server), 12):

@@ -13,6 +13,7 @@ import pathlib
 import re
 import sys
 import tempfile
+import time
 
 from callgrind import Callgrind
 from cost import ROOT, harness
@@ -21,6 +22,7 @@ from scaling_store import Store
 
 SCALE, GROWTH_MAX = 20, 3
 ROUND_TRIPS = ("meta_group_query", "meta_group_propose")
+SETTLE_SECONDS = 20  # for the background work that follows a start, which visits every bucket
 ANSWER_BYTES_MIN = 1024  # below it, the length of an answer says nothing about its items
 
 
@@ -38,6 +40,7 @@ class CountedStore(Store):
         self.server.stop()
         self.counter = Callgrind(self.server, self.folder)
         self.server.start()
+        time.sleep(SETTLE_SECONDS)
         self.counter.begin()
 
     def measure(self, case: Case, warms_up: bool) -> Cost:

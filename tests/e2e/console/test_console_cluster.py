@@ -321,13 +321,16 @@ def hundred_hosts():
     links = [{"a": names[7], "b": name, "state": "mtu", "blamed": names[7]} for name in names if name != names[7]]
     links.append({"a": names[20], "b": names[41], "state": "lossy", "blamed": None})
     problem = {"code": "link_mtu", "severity": "error", "state": "present", "remedy": "compare the MTUs"}
-    return {
-        "hosts": [host | {"id": name, "address": name, "zone": "abc"[i % 3]} for i, name in enumerate(names)],
-        "network": {"links": links, "hosts": [{"host": names[7], "state": "network"}]},
-        "health": "error",
-        "shared": None,  # unlike the drives of the test's hosts
-        "problems": [problem | {"message": f"the link to {name} drops large packets"} for name in names[:17]],
-    }, {"drives": [], "others": drives}
+    return (
+        {
+            "hosts": [host | {"id": name, "address": name, "zone": "abc"[i % 3]} for i, name in enumerate(names)],
+            "network": {"links": links, "hosts": [{"host": names[7], "state": "network"}]},
+            "health": "error",
+            "shared": None,  # unlike the drives of the test's hosts
+            "problems": [problem | {"message": f"the link to {name} drops large packets"} for name in names[:17]],
+        },
+        {"drives": [], "others": drives},
+    )
 
 
 def test_a_hundred_hosts_fit_one_screen_and_the_sick_ones_come_first(page, s3):

@@ -4,6 +4,9 @@
 #include "identity_file.h"
 #include "server_core.h"
 
+/* A new store begins alone and without parity, and has parity or more replicas a moment later. */
+enum { GRACE_TICKS = 3 };
+
 void server_parity_read_level(struct lane *lane, struct meta_server *server)
 {
     bool is_allowed = false;
@@ -73,7 +76,9 @@ void server_parity_tick(struct io *io, struct meta_server *server)
     bool log_lacks_parity = !server_wants_log_parity(server) ||
                             meta_log_is_exposed(server->log, true) ||
                             meta_log_is_exposed(server->log, false);
-    set_unprotected(parity, is_alone && (log_lacks_parity || parity->store.lacks_parity));
+    bool is_exposed = is_alone && (log_lacks_parity || parity->store.lacks_parity);
+    parity->exposed_ticks = is_exposed ? parity->exposed_ticks + 1 : 0;
+    set_unprotected(parity, parity->exposed_ticks > GRACE_TICKS);
 }
 
 void server_parity_end(struct meta_server *server)

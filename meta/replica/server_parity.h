@@ -8,6 +8,7 @@ struct meta_server;
 struct server_parity {
     _Atomic bool is_log_allowed; /* by the feature level */
     bool is_unprotected;         /* counted in `unprotected` */
+    uint64_t exposed_ticks;      /* in a row */
     struct kv_parity_keeper store;
     struct gauge *unprotected;
     struct counter *bad_sectors;

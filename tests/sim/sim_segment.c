@@ -26,28 +26,38 @@ static bool read_record(const struct sim_file *file, const struct segment_identi
                                              RECORD_FOOTER, UINT64_MAX, out_record) == OK;
 }
 
-void stored_records_read(const struct sim_file *file, struct stored_record **records,
-                         uint32_t *count)
+/* As in docs/internals/formats/drives.md, but without the checksum: a drive reads a segment whose
+ * headers are both damaged with the identity from its index. A wrong one matches no record. */
+static struct segment_identity identity_at(const struct sim_file *file, uint64_t offset)
+{
+    enum { CLUSTER_AT = 16, DRIVE_AT = 32, NONCE_AT = 48, NUMBER_AT = 64 };
+    struct segment_identity identity = {0};
+    (void)sim_file_read(file, offset + CLUSTER_AT, identity.cluster_id, sizeof identity.cluster_id);
+    (void)sim_file_read(file, offset + DRIVE_AT, identity.drive.bytes, sizeof identity.drive.bytes);
+    (void)sim_file_read(file, offset + NONCE_AT, identity.nonce, sizeof identity.nonce);
+    (void)sim_file_read(file, offset + NUMBER_AT, (uint8_t *)&identity.segment,
+                        sizeof identity.segment);
+    return identity;
+}
+
+static void read_records(const struct sim_file *file, struct segment_identity identity,
+                         struct stored_record **records, uint32_t *count)
 {
     uint8_t bytes[RECORD_FOOTER_BYTES_MAX];
-    struct segment_header header;
     struct record record;
-    if (segment_header_decode(slice_of(bytes, sim_file_read(file, 0, bytes, SEGMENT_HEADER_BYTES)),
-                              &header) != OK)
-        return;
     for (uint64_t offset = sim_file_next_data(file, SEGMENT_HEADER_BYTES);
          offset + RECORD_ALIGN_BYTES <= sim_file_bytes(file);
          offset = sim_file_next_data(file, offset + RECORD_ALIGN_BYTES)) {
-        if (!read_record(file, &header.identity, offset, bytes, &record))
+        if (!read_record(file, &identity, offset, bytes, &record))
             continue;
         uint64_t end = record.kind == RECORD_ONE_SHOT
                            ? offset + RECORD_HEADER_BYTES + record_align(record.payload_bytes)
-                           : offset + record_claimed_bytes(bytes, &header.identity);
+                           : offset + record_claimed_bytes(bytes, &identity);
         *records = mem_resize(*records, (*count + 1) * sizeof **records);
         struct stored_record *stored = &(*records)[(*count)++];
         *stored = (struct stored_record){
             .block = record.block,
-            .drive = header.identity.drive,
+            .drive = identity.drive,
             .epoch = record.epoch,
             .bucket_id = record.hint.bucket_id,
             .bytes = end - record.offset,
@@ -57,6 +67,14 @@ void stored_records_read(const struct sim_file *file, struct stored_record **rec
             .parity_shards = record.parity_shards,
         };
     }
+}
+
+void stored_records_read(const struct sim_file *file, struct stored_record **records,
+                         uint32_t *count)
+{
+    uint32_t before = *count;
+    for (uint64_t at = 0; *count == before && at < SEGMENT_HEADER_BYTES; at += RECORD_ALIGN_BYTES)
+        read_records(file, identity_at(file, at), records, count);
 }
 
 void stored_records_of_drive(struct sim_machine *machine, const char *drive,

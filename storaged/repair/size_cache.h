@@ -5,6 +5,7 @@
 struct cached_size {
     uint64_t id, epoch;
     struct volume_size size;
+    bool has_stranded; /* it stores such blocks, or its range covers some; it is read every time */
 };
 
 /* Zero-initialized, it is empty. */

@@ -8,6 +8,7 @@
 #include "placement.h"
 #include "reencode.h"
 #include "seeds.h"
+#include "size_cache.h"
 #include "storaged/audit.h"
 #include "storaged/backlog.h"
 
@@ -467,6 +468,23 @@ static char *hide_large_block(struct io *io, struct node *node, struct volume *o
     return mem_format("%s", source->targets[0]->name);
 }
 
+/* Also the second time, from the cache. */
+static void require_blocks_counted_once(struct io *io, struct node *node)
+{
+    AUTO_VALUE(size_cache) cache = {0};
+    AUTO(volume_list) list = volumes_list(node->storage, VOLUMES_ALL);
+    for (unsigned round = 0; round < 2; round++) {
+        struct volume_size counted = {0}, written = {0};
+        assert_int_equal(size_cache_update(io, node->storage, &cache, list), OK);
+        for (uint32_t i = 0; i < list->count; i++)
+            volume_size_merge(&counted, cache.sizes[i].size);
+        for (unsigned i = 0; i < COUNT; i++)
+            volume_size_merge(&written, volume_size_of_block(blocks[i].ref.bytes, 0));
+        assert_int_equal(counted.blocks, written.blocks);
+        assert_int_equal(counted.bytes, written.bytes);
+    }
+}
+
 static void require_only_large_stays(struct io *io, struct node *node, const struct volume *source)
 {
     AUTO(block_page) page = NULL;
@@ -476,6 +494,7 @@ static void require_only_large_stays(struct io *io, struct node *node, const str
     assert_int_equal(page->blocks[0].id.sequence, blocks[LARGE].ref.id.sequence);
     for (unsigned i = 0; i < LARGE; i++)
         require_tolerance(io, node, i);
+    require_blocks_counted_once(io, node);
     struct storage_health health;
     assert_true(storage_health(io, node->storage, &health));
     assert_int_equal(health.unreadable_blocks, 1);

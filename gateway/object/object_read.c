@@ -29,6 +29,9 @@ enum {
 };
 /* Many responses to an open range are abandoned sooner. The collector waits for this long. */
 #define DEFER_NS_MAX (100 * IO_NS_PER_MS)
+/* For so long it also waits for a load that fails, as during an election. */
+#define RETRY_NS_MAX (15 * IO_NS_PER_S)
+#define RETRY_PAUSE_NS (100 * IO_NS_PER_MS)
 /* A consumer that spends this long on one piece loses what was read ahead. */
 #define CONSUME_NS_MAX IO_NS_PER_S
 /* On average, for a small piece: at this pace it would not lose a large one. */
@@ -207,6 +210,18 @@ static void end_loading(struct object_reader *reader)
     read_guard_narrow(reader->guard, reader->extents, reader->extent_count);
 }
 
+/* Giving up narrows the guard, after which a deletion can cut the download short (I55). */
+static enum err load_page_patiently(struct io *io, struct object_reader *reader, uint32_t max)
+{
+    uint64_t until_ns = io_now_ns(io) + RETRY_NS_MAX;
+    enum err err = load_page(io, reader, max);
+    while (meta_err_passes(err) && !reader->is_closing && io_now_ns(io) < until_ns) {
+        TRY(io_sleep_until(io, io_now_ns(io) + RETRY_PAUSE_NS));
+        err = load_page(io, reader, max);
+    }
+    return err;
+}
+
 /* Keeps ahead of the fetches, and loads all that is left once the response has lasted for a while.
  * After an error, too, the rest is loaded when it is reached. */
 static void load_deferred(struct io *io, void *argument)
@@ -219,7 +234,7 @@ static void load_deferred(struct io *io, void *argument)
             continue;
         }
         uint32_t count = page_extents(io, reader);
-        if (!reserve_extents(reader, count) || load_page(io, reader, count) != OK)
+        if (!reserve_extents(reader, count) || load_page_patiently(io, reader, count) != OK)
             break;
         signal_wake_all(io, &reader->progress);
     }

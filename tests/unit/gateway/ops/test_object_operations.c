@@ -375,6 +375,26 @@ static void a_download_goes_on_if_its_deferred_extents_fail_to_load(void **state
     memory_exchange_deinit(&memory);
 }
 
+static void delete_during_an_election(struct io *io, void *argument)
+{
+    delete_and_wait(io, argument);
+    probes_fail(CALL_OBJECT_EXTENTS, 0, 30, ERR_TIMEOUT);
+}
+
+static void a_download_survives_a_deletion_while_its_extents_fail_to_load(void **state)
+{
+    (void)state;
+    AUTO(service) service = service_new();
+    put_multipart(service, "many", (const uint32_t[]){300000, 300000, 300000, 400000}, 4);
+    probes_interpose(CALL_OBJECT_EXTENTS, 1, delete_during_an_election,
+                     &(struct collection){.service = service});
+    struct memory_exchange memory;
+    service_exchange(service, &(struct call){.method = "GET", .target = "/bucket/many"}, &memory);
+    assert_int_equal(memory.answer_bytes, 1300000);
+    assert_memory_equal(memory.answer.data, pattern, 1300000);
+    memory_exchange_deinit(&memory);
+}
+
 #define PAST "Mon, 01 Jan 1990 00:00:00 GMT"
 #define FUTURE "Fri, 01 Jan 2100 00:00:00 GMT"
 #define GET_FOX(...)                                                                               \
@@ -1032,6 +1052,7 @@ int main(void)
         cmocka_unit_test(a_part_or_an_abandoned_range_costs_the_same_with_20_times_the_parts),
         cmocka_unit_test(a_download_survives_a_deletion_whether_or_not_it_knows_its_extents),
         cmocka_unit_test(a_download_goes_on_if_its_deferred_extents_fail_to_load),
+        cmocka_unit_test(a_download_survives_a_deletion_while_its_extents_fail_to_load),
         cmocka_unit_test(a_range_gives_its_bytes),
         cmocka_unit_test(a_part_number_gives_that_part),
         cmocka_unit_test(reads_answer_as_documented),

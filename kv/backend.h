@@ -61,7 +61,8 @@ struct kv_operations {
 struct kv {
     const struct kv_operations *operations;
     struct kv_provider *sharing; /* its provider, if that limits the write buffers */
-    _Atomic int failure;         /* the first ERR_IO or ERR_CORRUPT (K4), OK before */
+    size_t shared_cache_bytes;
+    _Atomic int failure; /* the first ERR_IO or ERR_CORRUPT (K4), OK before */
     _Atomic uint64_t unflushed_bytes;
     _Atomic uint64_t delete_counts[UINT8_MAX + 1]; /* by the first byte of the key */
     _Atomic bool is_unscanned[UINT8_MAX + 1];      /* likewise */

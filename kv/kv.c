@@ -24,11 +24,17 @@ enum err kv_open(struct kv_provider *provider, struct lane *lane, const char *pa
     assert(path[0] != '\0');
     TRY(provider->open(provider, lane, path, options, out_kv));
     (*out_kv)->gaps = gaps_new();
+    (*out_kv)->shared_cache_bytes = provider->cache_bytes;
     if (provider->write_buffer_bytes > 0) {
         (*out_kv)->sharing = provider;
         atomic_fetch_add(&provider->open_count, 1);
     }
     return OK;
+}
+
+size_t kv_shared_cache_bytes(const struct kv *kv)
+{
+    return kv->shared_cache_bytes;
 }
 
 void kv_close(struct kv *kv)

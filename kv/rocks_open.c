@@ -354,7 +354,7 @@ struct kv_provider *kv_provider_rocks(void)
 struct kv_provider *kv_provider_rocks_new(size_t cache_bytes)
 {
     struct rocks_provider *rocks = mem_new(struct rocks_provider);
-    *rocks = (struct rocks_provider){.provider = {.open = rocks_open},
+    *rocks = (struct rocks_provider){.provider = {.open = rocks_open, .cache_bytes = cache_bytes},
                                      .cache = rocksdb_cache_create_lru(cache_bytes)};
     return &rocks->provider;
 }

@@ -194,13 +194,14 @@ enum err meta_access_list(struct io *io, struct meta_client *client, enum access
     return OK;
 }
 
-enum err meta_key_list(struct io *io, struct meta_client *client, struct slice after,
-                       struct access_page **out_page)
+enum err meta_access_select(struct io *io, struct meta_client *client, enum access_kind kind,
+                            struct selection selection, struct slice after,
+                            struct access_page **out_page)
 {
     enum err err = client_require_level(io, client, FEATURE_LIST_DETAILS);
     TRY(err == ERR_UNSUPPORTED ? OK : err);
     struct access_list_query query = {
-        .kind = ACCESS_KEY, .after = after, .with_options = err == OK};
+        .kind = kind, .after = after, .with_options = err == OK, .selection = selection};
     TRY(client_query(io, client, &access_list_query, &query));
     *out_page = query.page;
     return OK;

@@ -4,6 +4,7 @@
 #include "base/compare.h"
 #include "calls.h"
 #include "meta/features.h"
+#include "meta/key_options.h"
 #include "query_bucket.h"
 
 enum { BUCKETS_PER_PAGE = 1000 };
@@ -20,8 +21,11 @@ static enum err read_buckets(struct io *io, struct bucket_iterator *iterator, st
     if (!iterator->looks_up || err == ERR_UNSUPPORTED)
         return meta_bucket_list(io, client, iterator->prefix, after, max, &iterator->page);
     TRY(err);
-    struct bucket_lookups_query query = {
-        .list = {.prefix = iterator->prefix, .after = after, .max = max}, .kinds = iterator->kinds};
+    struct bucket_lookups_query query = {.list = {.prefix = iterator->prefix,
+                                                  .after = after,
+                                                  .max = max,
+                                                  .selection = iterator->selection},
+                                         .kinds = iterator->kinds};
     TRY(client_query(io, client, &bucket_lookups_query, &query));
     iterator->page = query.list.page;
     iterator->lookups = query.lookups;
@@ -101,7 +105,10 @@ bool access_iterator_next(struct io *io, struct access_iterator *iterator)
         AUTO(access_page) former = TAKE(iterator->page); /* holds `after` */
         struct slice after = former != NULL ? iterator->name : iterator->after;
         iterator->err =
-            meta_access_list(io, iterator->client, iterator->kind, after, &iterator->page);
+            iterator->selection.is_narrowed
+                ? meta_access_select(io, iterator->client, iterator->kind, iterator->selection,
+                                     after, &iterator->page)
+                : meta_access_list(io, iterator->client, iterator->kind, after, &iterator->page);
         iterator->next = 0;
     }
     if (iterator->err != OK || iterator->next == iterator->page->count)

@@ -410,8 +410,8 @@ enum err meta_offline_bucket_find(struct io *io, struct meta_offline *offline, s
 static enum err list_buckets(struct lane *lane, struct meta_offline *offline, void *argument)
 {
     struct bucket_query *query = argument;
-    return state_bucket_list(lane, offline->state, slice_of(NULL, 0), query->name, BUCKETS_MAX,
-                             &query->page);
+    return state_bucket_list(lane, offline->state, NULL, slice_of(NULL, 0), query->name,
+                             BUCKETS_MAX, &query->page);
 }
 
 enum err meta_offline_bucket_list(struct io *io, struct meta_offline *offline, struct slice after,

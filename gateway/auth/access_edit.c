@@ -7,6 +7,7 @@
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
 #include "meta/iterators.h"
+#include "meta/key_options.h"
 #include "s3/statement.h"
 
 #include <openssl/crypto.h>
@@ -147,7 +148,10 @@ enum err access_policy_put(struct access_editor *editor, struct slice name, stru
 static enum err check_unused(struct access_editor *editor, enum access_kind holder_kind,
                              const char *field, struct slice name)
 {
-    AUTO_VALUE(access_iterator) holders = {.client = editor->meta, .kind = holder_kind};
+    AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
+    selection_add(&terms, SELECT_WORD, name);
+    AUTO_VALUE(access_iterator)
+    holders = {.client = editor->meta, .kind = holder_kind, .selection = selection_of(0, &terms)};
     while (access_iterator_next(editor->io, &holders)) {
         if (holder_kind == ACCESS_USER && is_external_user_name(holders.name))
             continue; /* nobody could take it away */
@@ -164,11 +168,15 @@ static enum err check_unused(struct access_editor *editor, enum access_kind hold
 
 static enum err list_keys(struct access_editor *editor, struct slice user, json_t *keys)
 {
-    AUTO_VALUE(access_iterator) all = {.client = editor->meta, .kind = ACCESS_KEY};
+    AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
+    selection_add(&terms, SELECT_WORD, user);
+    AUTO_VALUE(access_iterator)
+    all = {.client = editor->meta, .kind = ACCESS_KEY, .selection = selection_of(0, &terms)};
     while (access_iterator_next(editor->io, &all)) {
-        if (slice_equal(all.value, user)) /* only memory can fail */
-            (void)json_array_append_new(
-                keys, json_stringn_nocheck((const char *)all.name.data, all.name.bytes));
+        if (slice_equal(listed_key_user(&(struct access_record){.value = all.value}), user))
+            (void)json_array_append_new(/* only memory can fail */
+                                        keys, json_stringn_nocheck((const char *)all.name.data,
+                                                                   all.name.bytes));
     }
     return all.err;
 }

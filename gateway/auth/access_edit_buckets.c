@@ -81,9 +81,14 @@ static bool may_name(const struct bucket_lookup *listed, const json_t *names)
 
 enum err editor_remove_grants(struct access_editor *editor, const json_t *names)
 {
+    AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
+    for (size_t i = 0; i < json_array_size(names); i++)
+        selection_add(&terms, SELECT_WORD, slice_of_text(statement_text(names, i)));
     AUTO_VALUE(bucket_iterator)
-    buckets = {
-        .client = editor->meta, .looks_up = true, .kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY)};
+    buckets = {.client = editor->meta,
+               .looks_up = true,
+               .kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY),
+               .selection = selection_of(0, &terms)};
     while (bucket_iterator_next(editor->io, &buckets)) {
         uint32_t write_count = editor->write_count;
         if (buckets.bucket->has_policy && may_name(&buckets.lookup, names))

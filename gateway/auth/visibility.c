@@ -1,6 +1,8 @@
 /* See visibility.h. */
 #include "visibility.h"
 
+#include "base/array.h"
+#include "caller.h"
 #include "decision.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/permissions.h"
@@ -112,6 +114,37 @@ static enum s3_error is_shown_by_minio(struct io *io, struct context *context,
     return S3_OK;
 }
 
+static void add_named_bucket(void *terms, struct slice name, bool is_prefix)
+{
+    selection_add(terms, is_prefix ? SELECT_PREFIX : SELECT_NAME, name);
+}
+
+/* A user has access through a policy of its own that names the bucket, through a bucket policy
+ * whose principals can include it, or through an ACL, which needs BUCKET_CONFIG_OWNERSHIP. */
+static void name_candidates(const struct context *context, struct bytes *terms)
+{
+    const struct slice words[] = {slice_of_text(context->user), slice_of_text(context->account),
+                                  caller_role(context), SLICE_LITERAL("*"),
+                                  SLICE_LITERAL("NotPrincipal")};
+    struct attached_policy attached;
+    *terms = (struct bytes){.max = SELECTION_BYTES_MAX};
+    if (context->is_root || context->permissions == NULL || context->user[0] == '\0') {
+        selection_add(terms, SELECT_PREFIX, SLICE_LITERAL(""));
+        return;
+    }
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
+        if (words[i].bytes > 0)
+            selection_add(terms, SELECT_WORD, words[i]);
+    }
+    for (uint32_t i = 0; permissions_policy_at(context->permissions, i, &attached); i++)
+        s3_policy_name_buckets(attached.policy, add_named_bucket, terms);
+}
+
+void bucket_filter_deinit(struct bucket_filter *filter)
+{
+    bytes_deinit(&filter->terms);
+}
+
 enum s3_error bucket_filter_init(struct io *io, struct context *context,
                                  struct bucket_filter *out_filter)
 {
@@ -132,6 +165,7 @@ enum s3_error bucket_filter_init(struct io *io, struct context *context,
     /* MinIO filters the list after an explicit Deny too. */
     if (decision.denied_by != NULL && dialect != DIALECT_MINIO)
         return decision_refuse(&question, &decision);
+    name_candidates(context, &out_filter->terms);
     /* With a late dialect both rules must hold, so that users from before it see no new names. */
     out_filter->follows_minio = dialect_is_minio(dialect);
     out_filter->follows_shale = dialect != DIALECT_MINIO;
@@ -150,11 +184,15 @@ struct bucket_iterator bucket_filter_iterator(const struct context *context,
                                               const struct bucket_filter *filter,
                                               struct slice prefix, struct slice after)
 {
+    struct selection candidates =
+        selection_of(BUCKET_CONFIG_BIT(BUCKET_CONFIG_OWNERSHIP), &filter->terms);
     return (struct bucket_iterator){.client = context->gateway->options.meta,
                                     .prefix = prefix,
                                     .after = after,
                                     .looks_up = !filter->shows_all,
-                                    .kinds = DECISION_KINDS};
+                                    .kinds = DECISION_KINDS,
+                                    .selection =
+                                        filter->shows_all ? (struct selection){0} : candidates};
 }
 
 /* While it exists, decisions read the settings that have come with a listed bucket. */
@@ -211,6 +249,7 @@ enum s3_error visibility_of_setting(struct io *io, struct context *context,
         AUTO_VALUE(lent_lookup) lent = lend_lookup(context, listed);
         AUTO_VALUE(policy_values)
         values = decision_values(io, context, listed->bucket, row->keys, &details);
+        values.probe = &(struct listing_probe){.prefix = SLICE_LITERAL("")};
         struct s3_policy_question question = decision_question(&values, row->action);
         TRY(decision_make(&question, &decision));
     }

@@ -15,8 +15,10 @@ struct bucket_filter {
     bool follows_shale;       /* likewise */
     unsigned ignored_actions; /* bit set, private to visibility.c */
     unsigned judged_count;    /* likewise */
+    struct bytes terms;       /* likewise: of the buckets to which the caller may have access */
 };
-/* S3_ACCESS_DENIED: s3:ListAllMyBuckets is explicitly denied, except in MinIO's dialect. */
+void bucket_filter_deinit(struct bucket_filter *filter);
+/* `out_filter` starts zeroed. S3_ACCESS_DENIED: s3:ListAllMyBuckets is explicitly denied, except in MinIO's dialect. */
 enum s3_error bucket_filter_init(struct io *io, struct context *context,
                                  struct bucket_filter *out_filter);
 /* An iterator that supplies what the filter needs. The caller may ask it for more. */
@@ -27,7 +29,8 @@ struct bucket_iterator bucket_filter_iterator(const struct context *context,
 enum s3_error bucket_filter_shows(struct io *io, struct context *context,
                                   struct bucket_filter *filter,
                                   const struct bucket_iterator *listed, bool *out_shown);
-/* Whether the caller may make that request of it. The iterator `looks_up`. */
+/* Whether the caller may make that request of it; a listing is one of the whole bucket. The
+ * iterator `looks_up`. */
 enum s3_error visibility_of_setting(struct io *io, struct context *context,
                                     const struct bucket_iterator *listed,
                                     enum s3_operation operation, bool *out_allowed);

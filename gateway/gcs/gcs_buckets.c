@@ -153,7 +153,7 @@ static enum s3_error add_buckets(struct io *io, struct gcs_call *call, struct bu
 enum s3_error gcs_bucket_list(struct io *io, struct gcs_call *call)
 {
     struct gcs_number max;
-    struct bucket_filter filter;
+    AUTO_VALUE(bucket_filter) filter = {0};
     struct slice prefix = gcs_parameter(call, "prefix");
     struct slice token = gcs_parameter(call, "pageToken");
     TRY(gcs_parameter_number(call, "maxResults", &max));

@@ -114,5 +114,6 @@ enum s3_error op_list_buckets(struct io *io, struct context *context)
     struct bucket_query query = {.after = {.max = LISTING_TOKEN_NAME_BYTES_MAX}};
     enum s3_error error = list(io, context, &query);
     bytes_deinit(&query.after);
+    bucket_filter_deinit(&query.filter);
     return error;
 }

@@ -2,6 +2,8 @@
 #include "policy_private.h"
 #include "s3/minio_request.h"
 
+#include <assert.h>
+
 enum { ARN_PARTITION = 1, ARN_SERVICE, ARN_REGION, ARN_ACCOUNT, ARN_RESOURCE, ARN_FIELDS };
 
 enum resource_kind {
@@ -195,4 +197,31 @@ bool policy_resources_apply(const struct policy_statement *statement, bool varia
             return !statement->not_resources;
     }
     return statement->not_resources;
+}
+
+static void name_bucket(struct slice arn, s3_policy_bucket_fn *found, void *context)
+{
+    struct slice path = {0};
+    if (classify(arn, &path) != RESOURCE_BUCKETS)
+        return;
+    struct slice pattern = slice_first(path, slice_find(path, '/'));
+    struct slice name = pattern;
+    for (const char *special = "*?$\\"; *special != '\0'; special++)
+        name = slice_first(name, slice_find(name, (uint8_t)*special));
+    found(context, name, name.bytes < pattern.bytes);
+}
+
+void s3_policy_name_buckets(const struct s3_policy *policy, s3_policy_bucket_fn *found,
+                            void *context)
+{
+    assert(!policy->of_bucket);
+    for (uint32_t i = 0; i < policy->statement_count; i++) {
+        const struct policy_statement *statement = &policy->statements[i];
+        if (statement->denies)
+            continue;
+        if (statement->not_resources)
+            found(context, SLICE_LITERAL(""), true);
+        for (size_t k = 0; k < policy_list_count(statement->resources); k++)
+            name_bucket(json_text_string(policy_list_at(statement->resources, k)), found, context);
+    }
 }

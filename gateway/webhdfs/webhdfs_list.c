@@ -94,7 +94,7 @@ static void replace(struct bytes *bytes, struct slice text)
 static enum s3_error list_buckets(struct io *io, struct context *context, void *argument)
 {
     struct listing *listing = argument;
-    struct bucket_filter filter;
+    AUTO_VALUE(bucket_filter) filter = {0};
     TRY(bucket_filter_init(io, context, &filter));
     AUTO_VALUE(bucket_iterator)
     buckets = bucket_filter_iterator(context, &filter, slice_of(NULL, 0),

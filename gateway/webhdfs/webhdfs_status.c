@@ -3,6 +3,7 @@
 
 #include "caller.h"
 #include "meta/quota.h"
+#include "visibility.h"
 
 #include <inttypes.h>
 
@@ -244,13 +245,65 @@ enum s3_error webhdfs_get_content_summary(struct io *io, struct webhdfs_call *ca
     return tree_retry(io, call, summarize);
 }
 
+/* Advance *page to the one that has the report of this bucket. It has none if it was deleted. */
+static enum err add_reported(struct io *io, struct meta_client *meta, struct slice name,
+                             struct bucket_report_page **page, uint32_t *next, uint64_t *bytes)
+{
+    for (;; ++*next) {
+        if (*page == NULL || (*next >= (*page)->count && (*page)->next[0] != '\0')) {
+            AUTO(bucket_report_page) former = TAKE(*page);
+            struct slice before = slice_first(name, name.bytes - 1);
+            struct slice passed = slice_of_text(former != NULL ? former->next : "");
+            TRY(meta_bucket_usage_list(io, meta,
+                                       slice_compare(passed, before) > 0 ? passed : before, page));
+            *next = 0;
+        }
+        if (*next >= (*page)->count && (*page)->next[0] == '\0')
+            return OK;
+        if (*next >= (*page)->count)
+            continue;
+        const struct bucket_report *report = &(*page)->reports[*next];
+        int order = slice_compare(slice_of_text(report->name), name);
+        if (order == 0)
+            *bytes += bucket_usage_total_bytes(&report->usage);
+        if (order >= 0)
+            return OK;
+    }
+}
+
+/* Like add_bucket, but without a request for each. */
+static enum s3_error add_all_usage(struct io *io, struct context *context, void *argument)
+{
+    struct totals *totals = argument;
+    AUTO_VALUE(bucket_filter) filter = {0};
+    TRY(bucket_filter_init(io, context, &filter));
+    AUTO_VALUE(bucket_iterator)
+    buckets = bucket_filter_iterator(context, &filter, slice_of(NULL, 0), slice_of(NULL, 0));
+    buckets.looks_up = true;
+    AUTO(bucket_report_page) page = NULL;
+    for (uint32_t next = 0; bucket_iterator_next(io, &buckets);) {
+        bool counts = false;
+        TRY(bucket_filter_shows(io, context, &filter, &buckets, &counts));
+        if (counts)
+            TRY(visibility_of_setting(io, context, &buckets, S3_OP_LIST_OBJECTS_V2, &counts));
+        if (counts)
+            TRY(s3_error_from(add_reported(io, buckets.client, slice_of_text(buckets.bucket->name),
+                                           &page, &next, &totals->bytes),
+                              "bucket usage"));
+    }
+    return s3_error_from(buckets.err, "bucket list");
+}
+
 /* The usage and the quota of the bucket. The size of the cluster is for administrators to know. */
 enum s3_error webhdfs_get_status(struct io *io, struct webhdfs_call *call)
 {
     struct totals totals = {.context = call->context, .add = add_usage};
     struct webhdfs_path bucket = call->request.path;
     bucket.bytes -= webhdfs_path_prefix(&bucket).bytes;
-    TRY(add_up(io, &bucket, &totals));
+    struct inner_request all = tree_request("GET", S3_OP_LIST_BUCKETS, &bucket);
+    TRY(webhdfs_path_bucket(&bucket).bytes > 0
+            ? add_up(io, &bucket, &totals)
+            : inner_request_run(io, call->context, &all, add_all_usage, &totals));
     uint64_t capacity = totals.quota_bytes != 0 ? totals.quota_bytes : INT64_MAX;
     bytes_append_format(
         &call->json,

@@ -8,5 +8,5 @@ shale_module(meta_format
             replaced_rows.c schedule_rows.c
             install_rows.c entry_rename.c rename_rows.c
             entry_control.c entry_object.c entry_protection.c entry_result.c entry_storage.c
-            replication_config.c replication_rows.c snapshot_rows.c
+            replication_config.c replication_rows.c snapshot_rows.c prefix_cover.c
     EXPORTS meta_headers)

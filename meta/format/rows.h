@@ -87,8 +87,9 @@ enum row_table {
     TABLE_PRESERVED_INDEX = 0x82,
     TABLE_PRESERVED_SIZE = 0x83,
     TABLE_SWEEP = 0x84,
-    TABLE_RECORDED = 0x85, /* cut_rows.h */
-    TABLE_PENDING = 0x88,  /* replication_rows.h, as are the next two */
+    TABLE_RECORDED = 0x85,   /* cut_rows.h */
+    TABLE_ADDED_KEYS = 0x86, /* prefix_cover.h */
+    TABLE_PENDING = 0x88,    /* replication_rows.h, as are the next two */
     TABLE_PENDING_QUEUE = 0x89,
     TABLE_LINKS = 0x8a,
 };

@@ -15,6 +15,7 @@
 #include "meta/backup.h"
 #include "meta/key_range.h"
 #include "meta/read_point.h"
+#include "meta/selection.h"
 #include "state.h"
 
 enum { QUERY_REQUEST_BYTES_MAX = 2 << 20 };
@@ -93,6 +94,16 @@ enum err query_run_encoded(struct lane *lane, struct state *state, const struct 
 static inline void query_slice(struct codec *codec, struct slice *value)
 {
     codec_slice(codec, value, SIZE_MAX);
+}
+
+/* The last argument, which is left out if it selects all rows. A decoded one borrows its terms. */
+static inline void query_selection(struct codec *codec, struct selection *selection)
+{
+    if (!codec_continues(codec, selection->is_narrowed))
+        return;
+    selection->is_narrowed = true;
+    CODEC_NUMBER(codec, selection->kinds, UINT32_MAX);
+    codec_slice(codec, &selection->terms, SELECTION_BYTES_MAX);
 }
 
 /* While decoding: allocate `bytes` zeroed bytes followed by a copy of the remaining input, and

@@ -101,7 +101,7 @@ static struct slice remove_secret(uint8_t *record, size_t bytes)
 static enum err access_list_run(struct lane *lane, struct state *state, void *argument)
 {
     struct access_list_query *query = argument;
-    TRY(state_access_list(lane, state, query->kind, query->after, &query->page));
+    TRY(state_access_list(lane, state, query->kind, &query->selection, query->after, &query->page));
     uint8_t *memory = (uint8_t *)query->page; /* it has the values too */
     for (uint32_t i = 0; query->kind == ACCESS_KEY && i < query->page->count; i++) {
         struct slice *value = &query->page->records[i].value;
@@ -117,6 +117,8 @@ static void access_list_arguments(struct codec *codec, void *argument)
     CODEC_NUMBER(codec, query->kind, ACCESS_KIND_LAST);
     query_slice(codec, &query->after);
     codec_last_flag(codec, &query->with_options);
+    if (query->with_options)
+        query_selection(codec, &query->selection);
 }
 
 static void access_list_results(struct codec *codec, void *argument)

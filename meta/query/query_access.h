@@ -31,7 +31,8 @@ extern const struct query_type access_find_query;
 struct access_list_query {
     enum access_kind kind;
     struct slice after;
-    bool with_options; /* meta_key_list; FEATURE_LIST_DETAILS */
+    bool with_options;          /* meta_access_select; FEATURE_LIST_DETAILS */
+    struct selection selection; /* only with that */
 
     struct access_page *page;
 };

@@ -210,7 +210,8 @@ const struct query_type bucket_lookup_query = {
 static enum err bucket_list_run(struct lane *lane, struct state *state, void *argument)
 {
     struct bucket_list_query *query = argument;
-    return state_bucket_list(lane, state, query->prefix, query->after, query->max, &query->page);
+    return state_bucket_list(lane, state, &query->selection, query->prefix, query->after,
+                             query->max, &query->page);
 }
 
 static void bucket_list_arguments(struct codec *codec, void *argument)
@@ -295,6 +296,7 @@ static void bucket_lookups_arguments(struct codec *codec, void *argument)
     struct bucket_lookups_query *query = argument;
     CODEC_NUMBER(codec, query->kinds, BUCKET_CONFIG_BIT(BUCKET_CONFIG_KIND_MAX + 1) - 1);
     bucket_list_arguments(codec, &query->list);
+    query_selection(codec, &query->list.selection);
 }
 
 static void bucket_lookups_results(struct codec *codec, void *argument)
@@ -343,12 +345,16 @@ static enum err snapshot_buckets_run(struct lane *lane, struct state *state, voi
     struct bucket_list_query *query = argument;
     AUTO(bucket_page) page = mem_new(struct bucket_page);
     struct bucket last;
+    struct selection selection =
+        selection_of_kinds(BUCKET_CONFIG_BIT(BUCKET_CONFIG_SNAPSHOTS) |
+                           BUCKET_CONFIG_BIT(BUCKET_CONFIG_SNAPSHOT_SCHEDULE));
     page->buckets = mem_alloc_array(query->max + 1, sizeof *page->buckets);
     bool more = state_any_bucket_has(state, BUCKET_CONFIG_SNAPSHOTS) ||
                 state_any_bucket_has(state, BUCKET_CONFIG_SNAPSHOT_SCHEDULE);
     for (struct slice after = query->after; more; after = slice_of_text(last.name)) {
         AUTO(bucket_page) batch = NULL;
-        TRY(state_bucket_list(lane, state, query->prefix, after, BATCH_BUCKETS, &batch));
+        TRY(state_bucket_list(lane, state, &selection, query->prefix, after, BATCH_BUCKETS,
+                              &batch));
         for (uint32_t i = 0; i < batch->count && !page->truncated; i++) {
             bool uses = false;
             last = batch->buckets[i];
@@ -454,8 +460,8 @@ static enum err bucket_usage_list_run(struct lane *lane, struct state *state, vo
     struct bucket_usage_list_query *query = argument;
     AUTO(bucket_report_page) page = mem_new(struct bucket_report_page);
     AUTO(bucket_page) buckets = NULL;
-    TRY(state_bucket_list(lane, state, slice_of(NULL, 0), query->after, META_BUCKET_USAGE_LIST_MAX,
-                          &buckets));
+    TRY(state_bucket_list(lane, state, NULL, slice_of(NULL, 0), query->after,
+                          META_BUCKET_USAGE_LIST_MAX, &buckets));
     for (uint32_t i = 0; i < buckets->count; i++) {
         enum err err =
             state_bucket_usage_find(lane, state, &buckets->buckets[i], &page->reports[page->count]);

@@ -32,6 +32,7 @@ extern const struct query_type bucket_lookup_query;
 struct bucket_list_query {
     struct slice prefix, after;
     uint32_t max;
+    struct selection selection; /* only of bucket_lookups_query */
 
     struct bucket_page *page;
 };

@@ -111,7 +111,7 @@ static enum err target_buckets_run(struct lane *lane, struct state *state, void 
 {
     struct target_buckets_query *query = argument;
     AUTO(bucket_page) page = NULL;
-    TRY(state_bucket_list(lane, state, slice_of(NULL, 0), query->after, BUCKETS_EXAMINED_MAX,
+    TRY(state_bucket_list(lane, state, NULL, slice_of(NULL, 0), query->after, BUCKETS_EXAMINED_MAX,
                           &page));
     if (page->truncated)
         memcpy(query->next, page->buckets[page->count - 1].name, sizeof query->next);

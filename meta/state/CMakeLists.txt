@@ -7,7 +7,7 @@ shale_module(meta_state
             state_list.c state_object.c state_range.c state_read.c state_recovery.c state_reencode.c
             state_references.c state_catalog.c state_catalog_volume.c state_witness.c
             state_catalog_access.c state_site.c state_access_history.c state_key_copies.c
-            state_access_revision.c
+            state_access_revision.c state_added_keys.c row_summaries.c
             state_relocate.c state_removal.c state_repair.c state_session.c state_setting.c
             state_upload.c state_usage.c state_usage_count.c state_usage_read.c state_version.c
             state_volume.c state_volume_size.c state_rewrap.c volume_feed.c

@@ -6,41 +6,30 @@
  * told of the entry. Who sees the batch in the store therefore sees an odd or a later version, and
  * no later reader gets an older row from here: reads stay linearizable.
  *
- * No reader ever waits: a slot in use by another thread counts as a miss. */
+ * No reader ever waits: a shard in use by another thread counts as a miss. */
 #pragma once
 #include "rows.h"
 #include <stdatomic.h>
 
-enum {
-    BUCKET_CACHE_SLOTS = 64,
-    BUCKET_CACHE_CONFIG_SLOTS = 256,
-    BUCKET_CACHE_CONFIG_BYTES_MAX = 4096, /* of a larger configuration only the existence is kept */
-};
+enum { BUCKET_CACHE_SHARDS = 16 };
 
-struct bucket_cache_slot {
-    atomic_flag taken;
-    uint64_t version; /* under which the row was read; 0: empty */
-    struct bucket_row row;
-};
 struct bucket_config_id {
     uint64_t bucket_id;
     enum bucket_config_kind kind;
 };
-struct bucket_config_slot {
+struct bucket_cache_shard {
     atomic_flag taken;
-    uint64_t version; /* under which the row was read; 0: empty */
-    struct bucket_config_id id;
-    bool exists;
-    struct bytes value; /* empty if it is too large */
+    uint64_t version;      /* under which its rows were read */
+    struct cache *entries; /* NULL until it is used */
 };
 struct bucket_cache {
     _Atomic uint64_t version; /* from 2 */
-    struct bucket_cache_slot slots[BUCKET_CACHE_SLOTS];
-    struct bucket_config_slot configs[BUCKET_CACHE_CONFIG_SLOTS];
+    size_t bytes_max;
+    struct bucket_cache_shard shards[BUCKET_CACHE_SHARDS];
 };
 
 /* `cache` is zeroed. */
-void bucket_cache_init(struct bucket_cache *cache);
+void bucket_cache_init(struct bucket_cache *cache, size_t bytes_max);
 void bucket_cache_deinit(struct bucket_cache *cache);
 /* Before the cache or the store is asked; passed to the functions below. */
 uint64_t bucket_cache_version(const struct bucket_cache *cache);

@@ -55,6 +55,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_SCHEDULE:
     case TABLE_SNAPSHOTS:
     case TABLE_SWEEP:
+    case TABLE_ADDED_KEYS:
     case TABLE_LINKS:
         return FATE_BUCKET;
     case TABLE_SESSION:

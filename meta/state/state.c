@@ -1,6 +1,7 @@
 /* Opening the state, and what it keeps in memory. */
 #include "state_core.h"
 
+#include "base/compare.h"
 #include "read.h"
 #include "state_backup.h"
 #include "state_split.h"
@@ -95,6 +96,9 @@ static enum err load_any_rename_lock(struct lane *lane, struct state *state)
     return kv_iterator_error(iterator);
 }
 
+/* Of the store's own cache. Only the replica that serves the root fills much of it. */
+enum { BUCKET_CACHE_SHARE = 8, BUCKET_CACHE_BYTES_MIN = 512 << 10 };
+
 enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
 {
     AUTO(state) state = mem_new(struct state);
@@ -104,11 +108,13 @@ enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
                             .prefix_locks = {.mutex = PTHREAD_MUTEX_INITIALIZER},
                             .filling.rows.held = &state->sealed.rows,
                             .write_mutex = PTHREAD_MUTEX_INITIALIZER,
+                            .summaries = {.mutex = PTHREAD_MUTEX_INITIALIZER},
                             .sizes = {.mutex = PTHREAD_MUTEX_INITIALIZER}};
     /* Nearly every entry deletes from these. Results are scanned only here and after a split. */
     kv_set_unscanned(kv, TABLE_RESULT);
     kv_set_unscanned(kv, TABLE_INLINE);
-    bucket_cache_init(&state->buckets);
+    bucket_cache_init(&state->buckets, MAX(kv_shared_cache_bytes(kv) / BUCKET_CACHE_SHARE,
+                                           (size_t)BUCKET_CACHE_BYTES_MIN));
     TRY(load_applied(lane, state));
     state->written = state->applied;
     atomic_store(&state->catalog_index, state->applied.index);
@@ -133,6 +139,7 @@ void state_free(struct state *state)
     change_deinit(&state->filling.rows);
     change_deinit(&state->sealed.rows);
     bucket_cache_deinit(&state->buckets);
+    row_summaries_deinit(&state->summaries);
     sessions_deinit(&state->sessions);
     event_feed_deinit(&state->event_feed);
     prefix_locks_deinit(&state->prefix_locks);
@@ -174,6 +181,11 @@ const struct bounds *state_bounds(struct state *state)
 {
     const struct bounds_version *version = atomic_load(&state->bounds);
     return version == NULL ? &bounds_whole : &version->bounds;
+}
+
+struct row_summaries *state_row_summaries(struct state *state)
+{
+    return &state->summaries;
 }
 
 struct bucket_cache *state_bucket_cache(struct state *state)

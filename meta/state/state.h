@@ -17,6 +17,8 @@
 #include "meta/settings.h"
 
 struct bucket_cache;
+struct row_summaries;
+struct selection;
 struct state;
 
 enum {
@@ -58,6 +60,7 @@ enum deletion_residue {
  * give RESIDUE_POSSIBLE, and applying the command loads them. */
 enum deletion_residue state_deletion_residue(struct state *state, const struct command *command);
 struct bucket_cache *state_bucket_cache(struct state *state);
+struct row_summaries *state_row_summaries(struct state *state);
 
 struct state_position {
     uint64_t index, term;
@@ -106,8 +109,10 @@ enum err state_identity_root(struct lane *lane, struct state *state, struct iden
 /* Appended to *out_value. ERR_NOT_FOUND. */
 enum err state_access_find(struct lane *lane, struct state *state, enum access_kind kind,
                            struct slice name, struct bytes *out_value);
+/* Here and below, a selection (meta/selection.h) may be NULL. */
 enum err state_access_list(struct lane *lane, struct state *state, enum access_kind kind,
-                           struct slice after, struct access_page **out_page);
+                           const struct selection *selection, struct slice after,
+                           struct access_page **out_page);
 /* Replaces the contents of *out_value. ERR_NOT_FOUND. */
 enum err state_setting_find(struct lane *lane, struct state *state, enum setting_kind kind,
                             uint64_t id, struct bytes *out_value);
@@ -118,7 +123,8 @@ enum err state_upload_find(struct lane *lane, struct state *state, uint64_t buck
                            struct slice key, uint64_t upload_id, struct upload **out_upload);
 
 /* Scans: never with lane NULL. Contracts: meta/client.h. */
-enum err state_bucket_list(struct lane *lane, struct state *state, struct slice prefix,
+enum err state_bucket_list(struct lane *lane, struct state *state,
+                           const struct selection *selection, struct slice prefix,
                            struct slice after, uint32_t max, struct bucket_page **out_page);
 /* The buckets that COMMAND_BUCKET_CREATE has stored, and that are not visible yet. */
 enum err state_bucket_list_unfinished(struct lane *lane, struct state *state, uint32_t max,

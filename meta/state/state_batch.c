@@ -30,6 +30,7 @@ static enum err write_and_publish(struct lane *lane, struct state *state,
     state->written = rows->applied;
     size_cache_note_change(&state->sizes, rows);
     state_access_revision_note(state, rows);
+    row_summaries_note(&state->summaries, rows);
     if (has_buckets)
         bucket_cache_write_end(&state->buckets);
     if (change_has_table(rows, TABLE_BOUNDS))

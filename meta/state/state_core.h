@@ -4,6 +4,7 @@
 #include "change.h"
 #include "event_feed.h"
 #include "prefix_locks.h"
+#include "row_summaries.h"
 #include "session.h"
 #include "split_rows.h"
 #include "state.h"
@@ -38,6 +39,7 @@ struct state {
 
     struct sessions sessions;
     struct bucket_cache buckets;
+    struct row_summaries summaries;
     struct open_buckets open_buckets;
     struct unwritten_run unwritten[UNWRITTEN_RUNS_MAX];
     struct volume_feed volume_feed;

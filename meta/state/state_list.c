@@ -4,6 +4,7 @@
 #include "list_prefix.h"
 #include "meta/list_details.h"
 #include "read_owned.h"
+#include "row_summaries.h"
 #include "snapshot_rows.h"
 #include <assert.h>
 
@@ -474,7 +475,8 @@ enum err state_version_list(struct lane *lane, struct state *state, const struct
 /* --- buckets, volumes, leases --- */
 
 static enum err list_buckets(struct lane *lane, struct state *state,
-                             bool (*selects)(const struct bucket_row *row), struct slice prefix,
+                             bool (*selects)(const struct bucket_row *row),
+                             const struct selection *selection, struct slice prefix,
                              struct slice after, uint32_t max, struct bucket_page **out_page)
 {
     AUTO(bucket_page) page = mem_new(struct bucket_page);
@@ -484,12 +486,16 @@ static enum err list_buckets(struct lane *lane, struct state *state,
         return OK;
     }
     struct row_key from = row_key_bytes(TABLE_BUCKET_NAME, prefix);
-    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &from);
     struct row_key start = row_key_bytes(TABLE_BUCKET_NAME, after);
     start.data[start.bytes++] = 0;
     bool from_start = after.bytes == 0 || slice_compare(after, prefix) < 0;
-    kv_iterator_seek(iterator, row_key_slice(from_start ? &from : &start));
-    for (; kv_iterator_valid(iterator) && !page->truncated; kv_iterator_next(iterator)) {
+    struct slice first = row_key_slice(from_start ? &from : &start);
+    AUTO_VALUE(selected_rows) rows = {0};
+    TRY(row_summaries_select(lane, state_kv(state), state_row_summaries(state), selection, &from,
+                             first, &rows));
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &from);
+    for (bool has_row = selected_rows_first(&rows, iterator, first); has_row;
+         has_row = selected_rows_next(&rows, iterator)) {
         struct bucket_row row;
         TRY(bucket_row_decode(kv_iterator_value(iterator), &row));
         if (!selects(&row))
@@ -510,10 +516,11 @@ static bool is_visible_bucket(const struct bucket_row *row)
     return row->state != BUCKET_CREATING; /* otherwise nobody was told that it exists */
 }
 
-enum err state_bucket_list(struct lane *lane, struct state *state, struct slice prefix,
+enum err state_bucket_list(struct lane *lane, struct state *state,
+                           const struct selection *selection, struct slice prefix,
                            struct slice after, uint32_t max, struct bucket_page **out_page)
 {
-    return list_buckets(lane, state, is_visible_bucket, prefix, after, max, out_page);
+    return list_buckets(lane, state, is_visible_bucket, selection, prefix, after, max, out_page);
 }
 
 static bool is_unfinished_bucket(const struct bucket_row *row)
@@ -524,24 +531,28 @@ static bool is_unfinished_bucket(const struct bucket_row *row)
 enum err state_bucket_list_unfinished(struct lane *lane, struct state *state, uint32_t max,
                                       struct bucket_page **out_page)
 {
-    return list_buckets(lane, state, is_unfinished_bucket, slice_of(NULL, 0), slice_of(NULL, 0),
-                        max, out_page);
+    return list_buckets(lane, state, is_unfinished_bucket, NULL, slice_of(NULL, 0),
+                        slice_of(NULL, 0), max, out_page);
 }
 
 /* Names and values go behind the records, which are as many as a page may have. */
 enum err state_access_list(struct lane *lane, struct state *state, enum access_kind kind,
-                           struct slice after, struct access_page **out_page)
+                           const struct selection *selection, struct slice after,
+                           struct access_page **out_page)
 {
     struct access_record records[META_ACCESS_LIST_MAX];
     uint32_t count = 0;
     AUTO_VALUE(bytes) texts = {.max = META_ACCESS_LIST_MAX * ROW_VALUE_BYTES_MAX};
     struct row_key all = row_key_access(kind, slice_of(NULL, 0));
     struct row_key start = row_key_access(kind, slice_first(after, META_ACCESS_NAME_BYTES_MAX));
-    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &all);
     if (after.bytes > 0)
         start.data[start.bytes++] = 0;
-    kv_iterator_seek(iterator, row_key_slice(&start));
-    for (; kv_iterator_valid(iterator) && count < META_ACCESS_LIST_MAX; count++) {
+    AUTO_VALUE(selected_rows) rows = {0};
+    TRY(row_summaries_select(lane, state_kv(state), state_row_summaries(state), selection, &all,
+                             row_key_slice(&start), &rows));
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &all);
+    bool has_row = selected_rows_first(&rows, iterator, row_key_slice(&start));
+    for (; has_row && count < META_ACCESS_LIST_MAX; count++) {
         struct slice name = slice_skip(kv_iterator_key(iterator), all.bytes);
         struct slice value;
         TRY(bytes_row_decode(kv_iterator_value(iterator), &value));
@@ -549,13 +560,12 @@ enum err state_access_list(struct lane *lane, struct state *state, enum access_k
                                                 .value = slice_of(NULL, value.bytes)};
         bytes_append(&texts, name);
         bytes_append(&texts, value);
-        kv_iterator_next(iterator);
+        has_row = selected_rows_next(&rows, iterator);
     }
-    bool truncated = kv_iterator_valid(iterator);
     TRY(kv_iterator_error(iterator));
     struct access_page *page = mem_alloc(sizeof *page + count * sizeof *records + texts.bytes);
     *page = (struct access_page){
-        .records = (struct access_record *)(page + 1), .count = count, .truncated = truncated};
+        .records = (struct access_record *)(page + 1), .count = count, .truncated = has_row};
     const uint8_t *at = (const uint8_t *)(page->records + count);
     if (texts.bytes > 0)
         memcpy(page->records + count, texts.data, texts.bytes);

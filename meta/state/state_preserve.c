@@ -4,6 +4,7 @@
  * and the collector therefore need to know nothing of snapshots. */
 #include "state_snapshot.h"
 
+#include "state_added_keys.h"
 #include "state_cut.h"
 #include "state_events.h"
 #include "state_pack.h"
@@ -76,7 +77,7 @@ static enum err preserve(struct change *change, uint64_t bucket_id, struct slice
     return preserved_add(change, bucket_id, key, current, row, (struct preserved_index_row){0});
 }
 
-/* Returns the generation of the entry's writes. `current` may be NULL. */
+/* Returns the generation of the entry's writes. `current` is NULL for a new key. */
 static uint64_t preserve_if_needed(struct change *change, uint64_t bucket_id, struct slice key,
                                    const struct version_row *current)
 {
@@ -86,8 +87,10 @@ static uint64_t preserve_if_needed(struct change *change, uint64_t bucket_id, st
         return 0;
     uint64_t generation =
         change->continues_rename ? change->rename_commit.generation : snapshots.generation;
-    if (current == NULL)
+    if (current == NULL) {
+        (void)change_check(change, added_keys_note(change, bucket_id, key, generation, &snapshots));
         return generation;
+    }
     if (snapshots_need(&snapshots, current->generation, generation))
         (void)change_check(change, preserve(change, bucket_id, key, current, generation));
     return generation > current->generation ? generation : current->generation;

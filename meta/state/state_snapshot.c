@@ -1,6 +1,7 @@
 /* The root's list of a bucket's snapshots, and its copy in each range; see state_snapshot.h. */
 #include "state_snapshot.h"
 
+#include "state_added_keys.h"
 #include "state_bucket.h"
 #include "state_cut.h"
 #include "state_install.h"
@@ -47,6 +48,7 @@ enum err generation_raise(struct change *change, uint64_t bucket_id, uint64_t ge
     if (generation <= row.generation)
         return OK;
     row.generation = generation;
+    added_keys_begin(change, bucket_id, generation);
     return snapshots_write(change, bucket_id, &row);
 }
 
@@ -127,6 +129,9 @@ static enum err install_list(struct change *change, uint64_t bucket_id,
                                 .issued = list->issued > old.issued ? list->issued : old.issued,
                                 .known = bytes_slice(&known)};
     TRY(snapshots_write(change, bucket_id, &row));
+    if (row.generation > old.generation)
+        added_keys_begin(change, bucket_id, row.generation);
+    TRY(added_keys_prune(change, bucket_id, &row));
     return sweep_removed(change, bucket_id, &old, &row);
 }
 
@@ -158,6 +163,7 @@ enum err snapshots_close(struct change *change, uint64_t bucket_id)
     if (change_has(change, &key) != OK && !retained_find_first(change, bucket_id, &first))
         return change->broken;
     change_delete(change, &key);
+    TRY(added_keys_prune(change, bucket_id, NULL));
     /* Without its row the sweep could not tell these from rows of unknown generations. */
     return sweep_schedule(change, bucket_id, 0, UINT64_MAX);
 }
@@ -172,6 +178,7 @@ static enum err mark_row_damaged(struct change *change, uint64_t bucket_id, stru
                               (struct known_snapshot){known_snapshot_at(&row, i).generation, true});
     row.known = bytes_slice(&known);
     TRY(snapshots_write(change, bucket_id, &row));
+    TRY(added_keys_prune(change, bucket_id, NULL));
     return sweep_schedule(change, bucket_id, 0, UINT64_MAX); /* earlier ones skipped these rows */
 }
 

@@ -4,9 +4,11 @@
  * dropped some of their rows before they were read (I253). */
 #include "state_snapshot.h"
 
+#include "base/compare.h"
 #include "list_builder.h"
 #include "list_prefix.h"
 #include "read_owned.h"
+#include "state_added_keys.h"
 #include "view.h"
 
 /* For one page, since any number of keys may have been written after the snapshot. */
@@ -110,6 +112,7 @@ struct walk {
     struct kv_snapshot *point;
     struct kv_iterator *current, *preserved;
     uint32_t examined;
+    struct added_keys added; /* since the earlier side of a comparison */
     /* Of the present key: */
     struct key_bound at;
     bool is_current, is_preserved;
@@ -141,6 +144,7 @@ static void walk_deinit(struct walk *walk)
     kv_iterator_free(walk->preserved);
     kv_snapshot_free(walk->point);
     list_builder_deinit(&walk->builder);
+    added_keys_deinit(&walk->added);
     bytes_deinit(&walk->values[0]);
     bytes_deinit(&walk->values[1]);
 }
@@ -256,18 +260,17 @@ static enum err walk_keys(struct walk *walk, visit_fn *visit, uint64_t compared,
     }
 }
 
-static enum err list_keys(struct lane *lane, struct state *state, const struct list_query *query,
-                          visit_fn *visit, uint64_t compared, struct list_page **out_page)
+static enum err list_keys(struct lane *lane, struct state *state, struct walk *walk,
+                          const struct list_query *query, visit_fn *visit, uint64_t compared,
+                          struct list_page **out_page)
 {
     assert(query->max <= META_LIST_MAX);
-    AUTO_VALUE(walk) walk;
     bool truncated = false;
-    walk_init(&walk, lane, state, query);
     if (query->max > 0 && query->prefix.bytes <= META_KEY_BYTES_MAX)
-        TRY(walk_keys(&walk, visit, compared, &truncated));
+        TRY(walk_keys(walk, visit, compared, &truncated));
     TRY(check_snapshot(lane, state, query->bucket_id, query->snapshot));
     TRY(check_snapshot(lane, state, query->bucket_id, compared));
-    *out_page = list_build(&walk.builder, truncated);
+    *out_page = list_build(&walk->builder, truncated);
     return OK;
 }
 
@@ -294,7 +297,9 @@ static enum err list_object(struct walk *walk, uint64_t compared)
 enum err state_snapshot_list(struct lane *lane, struct state *state, const struct list_query *query,
                              struct list_page **out_page)
 {
-    return list_keys(lane, state, query, list_object, 0, out_page);
+    AUTO_VALUE(walk) walk;
+    walk_init(&walk, lane, state, query);
+    return list_keys(lane, state, &walk, query, list_object, 0, out_page);
 }
 
 enum err state_preserved_list(struct lane *lane, struct state *state,
@@ -332,11 +337,31 @@ bool objects_are_equal(const struct version_row *a, const struct version_row *b)
            slice_equal(a->acl, b->acl) && slice_equal(a->encryption, b->encryption);
 }
 
+/* Move on to the next current row that is preserved or may have been added. */
+static void skip_unchanged(struct walk *walk)
+{
+    struct slice current = {0};
+    struct slice preserved = {0};
+    walk_next(walk);
+    if (list_name_under(walk->current, TABLE_CURRENT, &current) != OK)
+        return; /* walk_peek meets the same error */
+    const struct slice *next = prefix_cover_seek(&walk->added.cover, current);
+    if (list_name_under(walk->preserved, TABLE_PRESERVED, &preserved) == OK &&
+        (next == NULL || slice_compare(preserved, *next) < 0))
+        next = &preserved;
+    if (next == NULL) {
+        list_seek_behind(walk->current, TABLE_CURRENT, &walk->query, walk->query.prefix);
+    } else if (slice_compare(current, *next) < 0) {
+        struct row_key key = row_key_name_prefix(TABLE_CURRENT, walk->query.bucket_id, *next);
+        kv_iterator_seek(walk->current, row_key_slice(&key));
+    }
+}
+
 static enum err list_change(struct walk *walk, uint64_t compared)
 {
     if (!walk->is_preserved &&
         current_is_in(walk, walk->query.snapshot) == current_is_in(walk, compared)) {
-        walk_next(walk);
+        skip_unchanged(walk);
         return OK;
     }
     struct version before;
@@ -359,7 +384,14 @@ enum err state_snapshot_diff(struct lane *lane, struct state *state, const struc
 {
     if (query->delimiter.bytes > 0)
         return FAIL(ERR_INVALID, "differences have no delimiter");
-    return list_keys(lane, state, query, list_change, compared, out_page);
+    AUTO_VALUE(walk) walk;
+    walk_init(&walk, lane, state, query);
+    /* The current objects and the recovery points have every row that is not preserved. */
+    uint64_t earlier = MIN(query->snapshot != 0 ? query->snapshot : GENERATION_RETAINED,
+                           compared != 0 ? compared : GENERATION_RETAINED);
+    if (earlier < GENERATION_RETAINED)
+        TRY(added_keys_read(lane, state, walk.point, query->bucket_id, earlier, &walk.added));
+    return list_keys(lane, state, &walk, query, list_change, compared, out_page);
 }
 
 /* --- sizes --- */

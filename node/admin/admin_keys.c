@@ -64,9 +64,13 @@ enum err admin_keys_add(struct io *io, struct meta_client *meta, struct slice us
                         struct slice after, size_t max, json_t *keys)
 {
     AUTO(access_page) page = NULL;
+    AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
+    selection_add(&terms, SELECT_WORD, user);
+    struct selection selection =
+        user.data != NULL ? selection_of(0, &terms) : (struct selection){0};
     do {
         AUTO(access_page) former = TAKE(page); /* holds `after` */
-        TRY(meta_key_list(io, meta, after, &page));
+        TRY(meta_access_select(io, meta, ACCESS_KEY, selection, after, &page));
         TRY(add_page(io, meta, user, page, keys));
         if (page->truncated)
             after = page->records[page->count - 1].name;

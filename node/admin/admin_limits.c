@@ -26,7 +26,10 @@ static void add_if_set(json_t *list, const char *kind, struct slice name, struct
 
 static enum err list_buckets(struct io *io, struct meta_client *meta, json_t *list)
 {
-    AUTO_VALUE(bucket_iterator) buckets = {.client = meta, .looks_up = true};
+    AUTO_VALUE(bucket_iterator)
+    buckets = {.client = meta,
+               .looks_up = true,
+               .selection = selection_of_kinds(BUCKET_CONFIG_BIT(BUCKET_CONFIG_LIMITS))};
     while (bucket_iterator_next(io, &buckets))
         add_if_set(list, "bucket", slice_of_text(buckets.bucket->name), buckets.bucket->limits);
     return buckets.err;
@@ -34,7 +37,10 @@ static enum err list_buckets(struct io *io, struct meta_client *meta, json_t *li
 
 static enum err list_users(struct io *io, struct meta_client *meta, json_t *list)
 {
-    AUTO_VALUE(access_iterator) users = {.client = meta, .kind = ACCESS_USER};
+    AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
+    selection_add(&terms, SELECT_WORD, SLICE_LITERAL("limits"));
+    AUTO_VALUE(access_iterator)
+    users = {.client = meta, .kind = ACCESS_USER, .selection = selection_of(0, &terms)};
     while (access_iterator_next(io, &users)) {
         json_auto_t *record =
             json_loadb((const char *)users.value.data, users.value.bytes, 0, NULL);

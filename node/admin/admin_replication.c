@@ -83,7 +83,8 @@ static enum err find_linked(struct io *io, struct slice after, struct linked_pag
     buckets = {.client = page->meta,
                .after = after,
                .looks_up = true,
-               .kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_REPLICATION)};
+               .kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_REPLICATION),
+               .selection = selection_of_kinds(BUCKET_CONFIG_BIT(BUCKET_CONFIG_REPLICATION))};
     struct bucket last = {0};
     for (uint32_t examined = 0; bucket_iterator_next(io, &buckets); examined++) {
         size_t count = json_array_size(page->targets);

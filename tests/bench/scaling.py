@@ -3,7 +3,8 @@
 
 The server runs under callgrind with its periodic work suspended. Each call of the metadata counts as a round trip,
 which it is on a host without a replica. Exits with 1 if a cost grows over three times for the same answer. A longer
-answer may take more instructions in proportion, but no round trip for each item. `./dev full scaling` runs it.
+answer, or a total, may take more instructions in proportion to its items, but no round trip for each.
+`./dev full scaling` runs it.
 """
 
 import argparse
@@ -17,7 +18,7 @@ import time
 
 from callgrind import Callgrind
 from cost import ROOT, harness
-from scaling_cases import CASES, S3_OMITTED, Case
+from scaling_cases import CASES, S3_OMITTED, TOTALS, Case
 from scaling_store import Store
 
 SCALE, GROWTH_MAX = 20, 3
@@ -30,7 +31,7 @@ ANSWER_BYTES_MIN = 1024  # below it, the length of an answer says nothing about 
 class Cost:
     instructions: int
     round_trips: int
-    answer_bytes: int
+    answer_size: int  # in bytes; for a total, in proportion to its items
 
 
 class CountedStore(Store):
@@ -51,11 +52,12 @@ class CountedStore(Store):
         answer = call()
         profile = self.counter.dump()
         trips = sum(count for (_, callee), count in profile.calls.items() if callee in ROUND_TRIPS)
-        return Cost(profile.instructions, trips, len(answer))
+        size = ANSWER_BYTES_MIN * self.scale if case.name in TOTALS else len(answer)
+        return Cost(profile.instructions, trips, size)
 
 
 def answer_growth(small: Cost, large: Cost) -> float:
-    return max(large.answer_bytes / max(small.answer_bytes, ANSWER_BYTES_MIN), 1)
+    return max(large.answer_size / max(small.answer_size, ANSWER_BYTES_MIN), 1)
 
 
 def growth(small: Cost, large: Cost) -> float:

@@ -336,6 +336,7 @@ HADOOP_CASES = [
     hadoop("GETHOMEDIRECTORY", "/"),
     hadoop("GETSERVERDEFAULTS", "/"),
     hadoop("GETSTATUS", "/"),
+    hadoop("GETSTATUS, of a bucket", "/data"),
     hadoop("OPEN", "/data/parts", offset=lambda store: str(last_part(store) * PART_BYTES - 4096)),
     hadoop("CREATE", lambda store: f"/data/many/{store.new_name()}", b"new"),
     hadoop("APPEND", lambda store: f"/data/{new_object(store)}", b"more"),
@@ -390,6 +391,8 @@ ADMIN_CASES = [
     *admin_listings(),
     admin("GET", "/access?key-options=true"),
     admin("GET", "/access/keys?after="),
+    admin("GET", "/buckets/quota?bucket=settings"),
+    admin("GET", "/snapshots/diff?bucket=data&name=old&prefix=many/"),
     admin("POST", "/access/user?name=user-0&attach=readonly"),
     admin("POST", "/access/key?user=user-2"),
     admin("POST", "/access/policy?name=more", json.dumps({"Statement": {"Effect": "Deny", "Action": "admin:*"}})),
@@ -418,5 +421,8 @@ CONSOLE_CASES = [
     console("explain", {"user": "user-0", "action": "s3:GetObject", "bucket": "data", "key": "0/object"}),
     console("lifecycle-preview", {"bucket": "data", "rules": lifecycle("few"), "days_ahead": 1000}),
 ]
+
+# Their short answers are totals: of the sizes of all buckets, and of the idle uploads of one.
+TOTALS = {"WebHDFS: GETSTATUS", "admin: GET /buckets/quota?bucket=data"}
 
 CASES = [*S3_CASES, *GOOGLE_CASES, *HADOOP_CASES, *CONSOLE_CASES, *ADMIN_CASES]

@@ -43,7 +43,7 @@ enum err key_limits_load(struct io *io, struct meta_client *meta, const struct i
  * and "disabled" and "expires" take the makers into account. */
 enum err key_describe(struct io *io, struct meta_client *meta, const struct identity *key,
                       json_t **out_description);
-/* The same for a record of meta_key_list. Only a derived key and one of an external user need
+/* The same for a key from meta_access_select. Only a derived key and one of an external user need
  * further reads. */
 enum err key_describe_listed(struct io *io, struct meta_client *meta,
                              const struct access_record *listed, json_t **out_description);

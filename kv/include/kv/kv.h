@@ -55,6 +55,7 @@ struct kv_provider {
     /* Copy a closed store, replacing any at `to`. NULL: a store is the files of its directory. */
     enum err (*copy)(struct kv_provider *provider, const char *from, const char *to);
     size_t write_buffer_bytes; /* that its stores share (kv_write_buffer_share); 0 = no limit */
+    size_t cache_bytes;        /* likewise; 0 = they share none */
     _Atomic uint64_t open_count, unflushed_bytes;
 };
 /* RocksDB stores in directories of the file system, each with a cache of 64 MiB. Static.
@@ -72,6 +73,8 @@ enum err kv_open(struct kv_provider *provider, struct lane *lane, const char *pa
  * snapshots must be gone. May block. */
 void kv_close(struct kv *kv);
 DEFINE_AUTO(kv, kv_close)
+/* That of its provider. */
+size_t kv_shared_cache_bytes(const struct kv *kv);
 
 /* Value of `key` appended to *out_value (which the caller initialised with a max).
  * ERR_NOT_FOUND, ERR_LIMIT. */

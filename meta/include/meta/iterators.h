@@ -9,6 +9,7 @@
 #pragma once
 #include "meta/bucket_lookup.h"
 #include "meta/client.h"
+#include "meta/selection.h"
 #include "meta/settings.h"
 
 struct bucket_iterator {
@@ -18,6 +19,7 @@ struct bucket_iterator {
      * page; below FEATURE_LIST_DETAILS each step reads them. */
     bool looks_up;
     uint32_t kinds;
+    struct selection selection;  /* optional, with `looks_up` */
     uint32_t expected_count;     /* optional: the caller probably stops after so many */
     const struct bucket *bucket; /* valid until the next step */
     struct bucket_lookup lookup; /* likewise, with `looks_up` */
@@ -34,8 +36,9 @@ void bucket_iterator_deinit(struct bucket_iterator *iterator);
 struct access_iterator {
     struct meta_client *client;
     enum access_kind kind;
-    struct slice after;       /* optional: the name after which to start */
-    struct slice name, value; /* as of meta_access_list; valid until the next step */
+    struct slice after;         /* optional: the name after which to start */
+    struct selection selection; /* optional */
+    struct slice name, value;   /* valid until the next step; for a key, see listed_key_user */
     enum err err;
     struct access_page *page; /* this and `next` are private */
     uint32_t next;

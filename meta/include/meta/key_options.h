@@ -2,6 +2,7 @@
  * (gateway/key_options.h). */
 #pragma once
 #include "meta/client.h"
+#include "meta/selection.h"
 
 /* Read the record of `key`, a user's key from meta_identity_find.
  * out_record   cleared first; has room for META_ACCESS_VALUE_BYTES_MAX.
@@ -15,9 +16,10 @@ enum err meta_key_options_find(struct io *io, struct meta_client *client,
 enum err meta_key_replace(struct io *io, struct meta_client *client, const struct identity *key,
                           struct slice options, struct slice expected);
 
-/* As meta_access_list of ACCESS_KEY, but the values are only for the next two functions. */
-enum err meta_key_list(struct io *io, struct meta_client *client, struct slice after,
-                       struct access_page **out_page);
+/* As meta_access_list, but the values of keys are only for the next two functions. */
+enum err meta_access_select(struct io *io, struct meta_client *client, enum access_kind kind,
+                            struct selection selection, struct slice after,
+                            struct access_page **out_page);
 struct slice listed_key_user(const struct access_record *listed);
 /* The key without its secret, and its options. It reads the record only below FEATURE_LIST_DETAILS.
  * out_options  appended to; has room for META_ACCESS_VALUE_BYTES_MAX.

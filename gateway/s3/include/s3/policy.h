@@ -118,5 +118,11 @@ void s3_policy_name_prefixes(const struct s3_policy *policy,
                              const struct s3_policy_question *question, s3_policy_prefix_fn *found,
                              void *context);
 
+/* With `is_prefix`, it stands for all buckets whose names start with `name`. */
+typedef void s3_policy_bucket_fn(void *context, struct slice name, bool is_prefix);
+/* Call `found` for the buckets on which an identity-based policy may allow anything. */
+void s3_policy_name_buckets(const struct s3_policy *policy, s3_policy_bucket_fn *found,
+                            void *context);
+
 /* A pattern means the text: `*` stands for any text, `?` for one character. */
 bool policy_matches(struct slice pattern, struct slice text, bool letter_case);

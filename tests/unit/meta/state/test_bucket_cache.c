@@ -35,7 +35,7 @@ static void a_row_is_found_until_a_write_begins(void **unused)
 {
     (void)unused;
     static struct bucket_cache cache;
-    bucket_cache_init(&cache);
+    bucket_cache_init(&cache, 1 << 20);
     assert_false(has(&cache, "a", 0));
     put(&cache, bucket_cache_version(&cache), "a", 1);
     assert_true(has(&cache, "a", 1));
@@ -47,13 +47,14 @@ static void a_row_is_found_until_a_write_begins(void **unused)
     bucket_cache_write_end(&cache);
     assert_false(has(&cache, "a", 1));
     assert_false(has(&cache, "a", 2));
+    bucket_cache_deinit(&cache);
 }
 
 static void a_row_read_before_a_write_is_not_found_after_it(void **unused)
 {
     (void)unused;
     static struct bucket_cache cache;
-    bucket_cache_init(&cache);
+    bucket_cache_init(&cache, 1 << 20);
     uint64_t before = bucket_cache_version(&cache);
     bucket_cache_write_begin(&cache);
     bucket_cache_write_end(&cache);
@@ -62,13 +63,14 @@ static void a_row_read_before_a_write_is_not_found_after_it(void **unused)
     put(&cache, bucket_cache_version(&cache), "a", 2);
     put(&cache, before, "a", 1); /* does not displace the newer one either */
     assert_true(has(&cache, "a", 2));
+    bucket_cache_deinit(&cache);
 }
 
 static void a_configuration_or_its_absence_is_found_until_a_write(void **unused)
 {
     (void)unused;
     static struct bucket_cache cache;
-    bucket_cache_init(&cache);
+    bucket_cache_init(&cache, 1 << 20);
     const struct bucket_config_id cors = {7, BUCKET_CONFIG_CORS}, tags = {7, BUCKET_CONFIG_TAGS};
     const struct slice rules = SLICE_LITERAL("rules");
     AUTO_VALUE(bytes) value = {.max = 100};
@@ -93,23 +95,28 @@ static void a_configuration_or_its_absence_is_found_until_a_write(void **unused)
     bucket_cache_deinit(&cache);
 }
 
-static void a_large_configuration_is_only_known_to_exist(void **unused)
+static unsigned count_kept(size_t bytes_max, unsigned count)
+{
+    struct bucket_cache cache = {0};
+    static const uint8_t text[2000];
+    const struct slice policy = slice_of(text, sizeof text);
+    bucket_cache_init(&cache, bytes_max);
+    uint64_t version = bucket_cache_version(&cache);
+    for (uint64_t id = 1; id <= count; id++)
+        bucket_cache_put_config(&cache, version, (struct bucket_config_id){id, 1}, &policy);
+    unsigned kept = 0;
+    for (uint64_t id = 1; id <= count; id++)
+        kept += bucket_cache_get_config(&cache, version, (struct bucket_config_id){id, 1},
+                                        &(bool){false}, NULL);
+    bucket_cache_deinit(&cache);
+    return kept;
+}
+
+static void it_keeps_as_many_buckets_as_fit(void **unused)
 {
     (void)unused;
-    static struct bucket_cache cache;
-    static const uint8_t text[BUCKET_CACHE_CONFIG_BYTES_MAX + 1];
-    bucket_cache_init(&cache);
-    const struct bucket_config_id id = {7, BUCKET_CONFIG_POLICY};
-    const struct slice small = SLICE_LITERAL("small"), large = slice_of(text, sizeof text);
-    AUTO_VALUE(bytes) value = {.max = sizeof text};
-    bool exists = false;
-    uint64_t version = bucket_cache_version(&cache);
-    bucket_cache_put_config(&cache, version, id, &small);
-    bucket_cache_put_config(&cache, version, id, &large);
-    assert_true(bucket_cache_get_config(&cache, version, id, &exists, NULL) && exists);
-    assert_false(bucket_cache_get_config(&cache, version, id, &exists, &value));
-    assert_int_equal(value.bytes, 0);
-    bucket_cache_deinit(&cache);
+    assert_int_equal(count_kept(32 << 20, 10000), 10000);
+    assert_in_range(count_kept(1 << 20, 10000), 400, (1 << 20) / 2000);
 }
 
 struct race {
@@ -156,7 +163,7 @@ static void readers_beside_writes_never_go_back_in_time(void **unused)
     (void)unused;
     static struct race race;
     pthread_t threads[READERS];
-    bucket_cache_init(&race.cache);
+    bucket_cache_init(&race.cache, 1 << 20);
     for (unsigned i = 0; i < READERS; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, reader, &race), 0);
     for (uint64_t attempt = 1; attempt <= WRITES; attempt++) {
@@ -168,6 +175,7 @@ static void readers_beside_writes_never_go_back_in_time(void **unused)
     for (unsigned i = 0; i < READERS; i++)
         assert_int_equal(pthread_join(threads[i], NULL), 0);
     assert_false(atomic_load(&race.stale));
+    bucket_cache_deinit(&race.cache);
 }
 
 int main(void)
@@ -176,7 +184,7 @@ int main(void)
         cmocka_unit_test(a_row_is_found_until_a_write_begins),
         cmocka_unit_test(a_row_read_before_a_write_is_not_found_after_it),
         cmocka_unit_test(a_configuration_or_its_absence_is_found_until_a_write),
-        cmocka_unit_test(a_large_configuration_is_only_known_to_exist),
+        cmocka_unit_test(it_keeps_as_many_buckets_as_fit),
         cmocka_unit_test(readers_beside_writes_never_go_back_in_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
 #include "context_events.h"
 #include "grants.h"
 #include "meta/append.h"
+#include "meta/pack.h"
 #include "meta/prefix_crc.h"
 #include "multipart.h"
 #include "object_put.h"
@@ -171,9 +172,8 @@ static enum s3_error find_base(struct io *io, struct context *context, struct ob
     TRY(adopt_encryption(io, context, &draft->encryption, object));
     if (object->bytes == 0)
         return S3_OK;
-    return layout_is_small(object->layout)
-               ? read_bytes(io, context, &draft->encryption, guard, base)
-               : list_parts(io, context, &draft->encryption, base);
+    return object_is_small(object) ? read_bytes(io, context, &draft->encryption, guard, base)
+                                   : list_parts(io, context, &draft->encryption, base);
 }
 
 /* --- the digests of an object that gets another part --- */

@@ -10,6 +10,7 @@
 #include "context_events.h"
 #include "gateway/chunk_cipher.h"
 #include "intent_keeper.h"
+#include "meta/pack.h"
 #include "meta/prefix_crc.h"
 #include "minio_names.h"
 #include "quota_check.h"
@@ -72,6 +73,10 @@ enum s3_error object_writer_new(struct io *io, struct context *context, struct s
     memory.compresses = encryption != NULL && encryption->settings.mode == SSE_NONE &&
                         bytes_expected > META_INLINE_BYTES_MAX &&
                         storage_client_compresses(context->gateway->options.storage, storage_class);
+    memory.avoids_inline = bytes_expected > PACK_BLOCK_BYTES_MIN &&
+                           bytes_expected <= META_INLINE_BYTES_MAX &&
+                           storage_class == STORAGE_CLASS_STANDARD &&
+                           storage_client_has_small_blocks(context->gateway->options.storage);
     if (encryption == NULL)
         encryption = &none;
     TRY(admit_upload(io, &memory));
@@ -256,7 +261,8 @@ static enum s3_error store(struct io *io, struct object_writer *writer, struct b
                            size_t offset, size_t bytes)
 {
     /* Parts are never inline: they are joined without moving a byte. */
-    bool in_blocks = writer->upload_id != 0 || writer->block_bytes > 0 || writer->block_count > 0;
+    bool in_blocks = writer->upload_id != 0 || writer->memory.avoids_inline ||
+                     writer->block_bytes > 0 || writer->block_count > 0;
     if (!in_blocks && writer->bytes + bytes <= writer->inline_bytes.max) {
         bytes_append(&writer->inline_bytes, buf_slice(buf, offset, bytes));
         writer->bytes += bytes;

@@ -3,7 +3,7 @@
 #include "body.h"
 #include "encryption.h"
 
-/* Where the bytes of an object or part go: inline up to META_INLINE_BYTES_MAX, else blocks,
+/* Where the bytes of an object or part go: inline if they are few (meta/pack.h), else blocks,
  * staged as they finish and kept alive while the writer exists. `encryption` is borrowed, and
  * has its data key unless its mode is SSE_NONE. It is NULL if the bytes are ciphertext already.
  * Only blocks of plaintext are compressed. A new writer waits for memory (admit_upload). */

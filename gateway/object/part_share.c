@@ -1,6 +1,7 @@
 /* See part_share.h. */
 #include "part_share.h"
 
+#include "meta/pack.h"
 #include "meta/part_copy.h"
 #include "multipart.h"
 #include "object_rewrite.h"
@@ -8,7 +9,7 @@
 static bool is_compatible(const struct part_source *source, const struct upload *upload)
 {
     const struct object *object = source->object;
-    return source->range.bytes > 0 && !layout_is_small(object->layout) &&
+    return source->range.bytes > 0 && !object_is_small(object) &&
            object->storage_class == upload->storage_class && object->encryption.bytes == 0 &&
            upload->encryption.bytes == 0;
 }

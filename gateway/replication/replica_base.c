@@ -4,6 +4,7 @@
 #include "authorize_kms.h"
 #include "decision.h"
 #include "meta/cuts.h"
+#include "meta/pack.h"
 #include "meta/retained.h"
 #include "s3/policy_operation.h"
 #include "sse_envelope.h"
@@ -114,7 +115,7 @@ static enum err compare_runs(struct io *io, const struct replica_contents *conte
                           &page));
     bool fits = page->count == descriptor->part_count ||
                 (page->count < descriptor->part_count && descriptor->part_count > 1 &&
-                 !layout_is_small(object->layout));
+                 !object_is_small(object));
     *out_count = page->count > 0 ? page->count : 1;
     for (uint32_t i = 0; fits && i < *out_count; i++)
         fits = is_same_run(descriptor, i, own, page->count > 0 ? &page->parts[i] : &whole);

@@ -177,7 +177,7 @@ static struct writer_memory writer_memory_of(const struct upload_memory *memory)
 
 static size_t upload_bytes(const struct upload_memory *memory)
 {
-    if (memory->bytes <= META_INLINE_BYTES_MAX)
+    if (memory->bytes <= META_INLINE_BYTES_MAX && !memory->avoids_inline)
         return BUF_ALIGN_BYTES + INLINE_COPIES * memory->bytes;
     size_t piece_bytes = upload_piece_bytes(memory);
     /* The block writer counts the only piece of a short body, and the next one of a stripe. */

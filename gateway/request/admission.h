@@ -19,8 +19,9 @@ struct gauge *admission_refusal_gauge(struct metrics *metrics);
 struct upload_memory {
     struct context *context;
     uint8_t storage_class;
-    uint64_t bytes;  /* to be written; UINT64_MAX: unknown */
-    bool compresses; /* except while it has fine stripes */
+    uint64_t bytes;     /* to be written; UINT64_MAX: unknown */
+    bool avoids_inline; /* even if it is small */
+    bool compresses;    /* except while it has fine stripes */
     /* Set by admit_upload. */
     bool is_fine;
     uint64_t admitted_ns;

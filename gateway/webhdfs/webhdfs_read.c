@@ -2,6 +2,7 @@
 #include "webhdfs_tree.h"
 
 #include "base/compare.h"
+#include "meta/pack.h"
 #include "object_download.h"
 #include "object_find.h"
 #include "storaged/locate.h"
@@ -59,7 +60,7 @@ static enum s3_error redirect_read(struct io *io, struct context *context, void 
     AUTO(object) object = NULL;
     TRY(find_opened(io, call, &object));
     call->stamp = object->stamp;
-    call->has_blocks = !layout_is_small(object->layout);
+    call->has_blocks = !object_is_small(object);
     return webhdfs_redirect(io, call);
 }
 
@@ -179,7 +180,7 @@ static enum s3_error write_blocks(struct io *io, struct webhdfs_call *call,
                                   const struct object *object, struct range range)
 {
     uint64_t count = 0;
-    if (layout_is_small(object->layout))
+    if (object_is_small(object))
         return write_location(io, call, (struct range){0, object->bytes}, NULL, &count);
     for (uint64_t at = range.offset, end = at + range.bytes; at < end;) {
         AUTO(extent_page) page = NULL;

@@ -307,6 +307,17 @@ void walk_pack(struct codec *codec, struct command *command)
         CODEC_NUMBER(codec, member->bytes, META_INLINE_ENCRYPTED_BYTES_MAX);
         codec_pack_slot(codec, &member->slot);
     }
+    bool has_hashes = false; /* FEATURE_PACKED_BLOCKS */
+    for (uint32_t i = 0; i < pack->count; i++)
+        has_hashes |= pack->members[i].block_hash != 0;
+    if (!codec_continues(codec, has_hashes))
+        return;
+    for (uint32_t i = 0; i < pack->count; i++) {
+        codec_u64(codec, &pack->members[i].block_hash);
+        has_hashes |= pack->members[i].block_hash != 0;
+    }
+    if (!has_hashes)
+        codec_fail(codec);
 }
 
 void walk_part_encrypted(struct codec *codec, struct command *command)

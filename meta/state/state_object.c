@@ -101,6 +101,7 @@ enum err version_release(struct change *change, uint64_t bucket_id, struct slice
     case LAYOUT_PACKED:
         return pack_remove_member(change, bucket_id, key, row);
     case LAYOUT_BLOCKS:
+        TRY(pack_dequeue_inline(change, bucket_id, key, row));
         return blocks_unlink(change, row->blocks, version_row_referrer(row));
     case LAYOUT_PARTS:
         return manifest_unlink(change, row->manifest, version_row_serial(row));

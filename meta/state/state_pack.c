@@ -23,19 +23,24 @@ enum {
 
 /* --- the queues --- */
 
-static bool is_packable(const struct version_row *row)
+/* A pack has at least the tolerance of STANDARD, which a block of another class may exceed. */
+static bool is_packable(struct change *change, const struct version_row *row)
 {
-    return row->layout == LAYOUT_INLINE && row->bytes > PACK_INLINE_BYTES_MAX;
+    if (row->layout != LAYOUT_BLOCKS)
+        return row->layout == LAYOUT_INLINE && row->bytes > PACK_INLINE_BYTES_MAX;
+    return row->bytes > PACK_BLOCK_BYTES_MIN && row->bytes <= META_INLINE_BYTES_MAX &&
+           row->storage_class == STORAGE_CLASS_STANDARD && row_block_count(row->blocks) == 1 &&
+           !row_block(row->blocks, 0).framed && change_has_feature(change, FEATURE_PACKED_BLOCKS);
 }
 
-/* The stored size of an inline or packed version. */
+/* The stored size of a packable or packed version. */
 static uint32_t member_bytes(const struct version_row *row)
 {
     assert(row->bytes <= META_INLINE_BYTES_MAX);
     return (uint32_t)chunks_bytes_of(row->bytes, row->encryption);
 }
 
-/* The row that an inline or packed version has while it is queued. */
+/* The row that a packable or packed version has while it is queued. */
 static struct row_key queue_key(uint64_t bucket_id, struct slice key, const struct version_row *row)
 {
     enum row_table table = row->layout == LAYOUT_PACKED ? TABLE_REPACK_QUEUE : TABLE_PACK_QUEUE;
@@ -48,7 +53,7 @@ static void enqueue(struct change *change, uint64_t bucket_id, struct slice key,
     struct row_key at = queue_key(bucket_id, key, row);
     struct pack_queue_row queued = {.queued_ms = queued_ms,
                                     .inline_bytes =
-                                        row->layout == LAYOUT_INLINE ? member_bytes(row) : 0};
+                                        row->layout != LAYOUT_PACKED ? member_bytes(row) : 0};
     CHANGE_WRITE(change, &at, pack_queue_row, &queued);
     range_work_note(change, RANGE_WORK_PACKING);
 }
@@ -80,7 +85,7 @@ enum err pack_enqueue_inline(struct change *change, uint64_t bucket_id, struct s
                              const struct version_row *row)
 {
     bool exists = false;
-    if (is_packable(row))
+    if (is_packable(change, row))
         TRY(queue_exists(change, &exists));
     if (exists)
         enqueue(change, bucket_id, key, row, change->wall_ms);
@@ -91,7 +96,7 @@ enum err pack_dequeue_inline(struct change *change, uint64_t bucket_id, struct s
                              const struct version_row *row)
 {
     bool exists = false;
-    if (is_packable(row))
+    if (is_packable(change, row))
         TRY(queue_exists(change, &exists));
     if (exists)
         dequeue(change, bucket_id, key, row);
@@ -106,7 +111,7 @@ static enum err enqueue_scanned(struct change *change, enum row_table table,
     uint64_t bucket_id = 0;
     uint64_t suffix = 0;
     TRY(version_row_decode(scan->value, &row));
-    if (!is_packable(&row))
+    if (!is_packable(change, &row))
         return OK;
     TRY(row_key_read_name(scan->key, table, &key, table != TABLE_CURRENT ? &suffix : NULL));
     TRY(row_key_read_numbers(slice_first(scan->key, 1 + sizeof bucket_id), table, 1, &bucket_id));
@@ -442,20 +447,27 @@ static enum err apply_pack_queue_build(struct change *change)
 
 /* --- committing --- */
 
-static enum err crc_of_version(struct change *change, uint64_t bucket_id,
-                               const struct version_row *row, uint32_t *out_crc)
+/* ERR_INVALID: the member has other bytes than the version. */
+static enum err check_member(struct change *change, uint64_t bucket_id,
+                             const struct version_row *row, const struct pack_member *member)
 {
+    bool is_same = member->bytes == member_bytes(row);
     if (row->layout == LAYOUT_PACKED) {
-        *out_crc = row->pack.crc;
-        return OK;
+        is_same &= member->slot.crc == row->pack.crc;
+    } else if (row->layout == LAYOUT_BLOCKS) {
+        struct block_ref block = row_block(row->blocks, 0);
+        is_same &= member->block_hash == pack_hash_of(&block.hash);
+    } else {
+        AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+        struct row_key key = row_key_inline(bucket_id, row);
+        struct slice stored = {0};
+        if (CHANGE_READ(change, &key, bytes_row, &value, &stored) != OK)
+            return change_check(change, FAIL(ERR_CORRUPT, "version without its inline bytes"));
+        is_same &= member->slot.crc == crc32c_update(0, stored);
     }
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct row_key key = row_key_inline(bucket_id, row);
-    struct slice stored = {0};
-    if (CHANGE_READ(change, &key, bytes_row, &value, &stored) != OK)
-        return change_check(change, FAIL(ERR_CORRUPT, "version without its inline bytes"));
-    *out_crc = crc32c_update(0, stored);
-    return OK;
+    return is_same ? OK
+                   : FAIL(ERR_INVALID, "packed bytes differ from the version stamp=%" PRIu64,
+                          member->stamp);
 }
 
 /* The row is the one that the version has now, so tags, locks and envelopes that changed since the
@@ -475,11 +487,7 @@ static enum err move_member(struct change *change, uint64_t bucket_id, struct sl
     enum err err = change_has(change, &queued);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    uint32_t crc = 0;
-    TRY(crc_of_version(change, bucket_id, &version.row, &crc));
-    if (member->bytes != member_bytes(&version.row) || member->slot.crc != crc)
-        return FAIL(ERR_INVALID, "packed bytes differ from the version stamp=%" PRIu64,
-                    member->stamp);
+    TRY(check_member(change, bucket_id, &version.row, member));
     TRY(replaced_hold_version(change, bucket_id, member->key, &version.row));
     struct version_row row = version.row;
     row.layout = LAYOUT_PACKED;

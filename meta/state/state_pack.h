@@ -1,15 +1,16 @@
 /* The pack queues and the live bytes of packs; see meta/pack.h.
  *
- * Once it is built, TABLE_PACK_QUEUE holds exactly the inline versions above PACK_INLINE_BYTES_MAX.
+ * Once it is built, TABLE_PACK_QUEUE holds exactly the inline versions above PACK_INLINE_BYTES_MAX,
+ * and small versions with a block of their own.
  * TABLE_REPACK_QUEUE always holds exactly the members of sparse packs (I85).
  * TABLE_SMALL_PACK lists the packs that wait for enough others to be merged with. */
 #pragma once
 #include "apply.h"
 
-/* Queue a version if it is inline and large enough. Repeating the call is harmless. */
+/* Queue a version if it should be packed. Repeating the call is harmless. */
 enum err pack_enqueue_inline(struct change *change, uint64_t bucket_id, struct slice key,
                              const struct version_row *row);
-/* The inline bytes of a version are being deleted. */
+/* The inline bytes or the blocks of a version are being released. */
 enum err pack_dequeue_inline(struct change *change, uint64_t bucket_id, struct slice key,
                              const struct version_row *row);
 

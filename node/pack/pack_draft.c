@@ -2,6 +2,7 @@
 #include "pack_draft.h"
 
 #include "base/crc.h"
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -17,7 +18,7 @@ bool pack_draft_has_room(const struct pack_draft *draft, size_t bytes)
 }
 
 void pack_draft_add(struct pack_draft *draft, const struct pack_candidate *candidate,
-                    struct slice stored)
+                    struct slice stored, bool has_own_block)
 {
     assert(draft->intent == 0);
     assert(pack_draft_has_room(draft, stored.bytes));
@@ -33,7 +34,8 @@ void pack_draft_add(struct pack_draft *draft, const struct pack_candidate *candi
     draft->members[draft->count++] = (struct pack_member){.key = slice_of(copy, key.bytes),
                                                           .stamp = candidate->stamp,
                                                           .bytes = (uint32_t)stored.bytes,
-                                                          .slot = {.offset = draft->bytes}};
+                                                          .slot = {.offset = draft->bytes},
+                                                          .block_hash = has_own_block};
     draft->bytes += (uint32_t)stored.bytes;
     draft->has_inline |= candidate->inline_bytes > 0;
     draft->has_packed |= candidate->inline_bytes == 0;
@@ -80,8 +82,12 @@ static enum err verify_block(struct io *io, struct pack_draft *draft)
     }
     for (uint32_t i = 0; i < draft->count; i++) {
         struct pack_member *member = &draft->members[i];
-        member->slot.crc =
-            crc32c_update(0, buf_slice(draft->data, member->slot.offset, member->bytes));
+        struct slice stored = buf_slice(draft->data, member->slot.offset, member->bytes);
+        member->slot.crc = crc32c_update(0, stored);
+        if (member->block_hash != 0) {
+            struct hash128 hash = hash128_of(stored);
+            member->block_hash = pack_hash_of(&hash);
+        }
     }
     return OK;
 }

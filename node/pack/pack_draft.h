@@ -25,7 +25,7 @@ struct pack_draft {
 bool pack_draft_has_room(const struct pack_draft *draft, size_t bytes);
 /* Copy the key and the stored bytes of a version, which fit. */
 void pack_draft_add(struct pack_draft *draft, const struct pack_candidate *candidate,
-                    struct slice stored);
+                    struct slice stored, bool has_own_block);
 
 /* Write the block with all its shards, stage it and compare it with what the drives return. The
  * draft has a member. ERR_FENCED: a shard is missing. */

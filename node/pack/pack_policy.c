@@ -1,7 +1,7 @@
 /* See pack_policy.h. */
 #include "pack_policy.h"
 
-enum { PACK_FLAGS_VERSION = 1 };
+enum { PACK_FLAGS_VERSION = 1, SHARDING_VOTERS_MIN = 3 };
 
 void pack_flags_walk(struct codec *codec, struct pack_flags *flags)
 {
@@ -50,6 +50,14 @@ enum packing_state pack_policy_state(const struct pack_facts *facts)
     if (!matches_metadata(facts->data_target, &facts->metadata))
         return PACKING_LESS_TOLERANT;
     return PACKING_ACTIVE;
+}
+
+bool pack_policy_shards(const struct pack_facts *facts)
+{
+    struct pack_facts resumed = *facts;
+    resumed.paused = false;
+    return pack_policy_state(&resumed) == PACKING_ACTIVE && facts->voters >= SHARDING_VOTERS_MIN &&
+           matches_metadata(facts->data_target, &facts->metadata);
 }
 
 bool pack_policy_repacks(enum packing_state state)

@@ -38,6 +38,10 @@ struct pack_facts {
 /* Inline objects are packed only in PACKING_ACTIVE. */
 enum packing_state pack_policy_state(const struct pack_facts *facts);
 
+/* Whether objects above PACK_BLOCK_BYTES_MIN should be written as blocks instead of inline, because
+ * many replicas would each write them three times. They are packed all the same. */
+bool pack_policy_shards(const struct pack_facts *facts);
+
 /* Rewriting a sparse pack takes nothing out of the metadata, so fewer states prevent it. */
 bool pack_policy_repacks(enum packing_state state);
 

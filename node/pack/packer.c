@@ -16,6 +16,7 @@
 #include "pack_policy.h"
 #include "runtime/deadline.h"
 #include "storaged/audit.h"
+#include "storaged/profiles.h"
 #include "storaged/rebalance.h"
 #include "storaged/topology.h"
 #include "storaged/weak_packs.h"
@@ -26,6 +27,7 @@ enum {
     PASS_INTERVAL_MS_MAX = 3600 * 1000,
     REFRESH_MS_MAX = 60 * 1000, /* between two looks at the flags of the other hosts */
     RETRY_MS_MAX = 5000,
+    PUBLISH_RETRY_MS = 250,
     PAUSE_MS = 5,            /* between two pages or steps: clients come first */
     FACTS_AGE_MS_MAX = 5000, /* at the start of a pass */
     LOADERS = 8, /* fibers that read candidates, so that their reads share round trips */
@@ -44,6 +46,7 @@ struct packer {
     uint32_t built_level; /* at which the queues were found complete */
     uint64_t since_ns;    /* the coordinator decides again an interval later */
     bool has_settled;     /* the other hosts have had time to publish their flags */
+    bool has_published;   /* before that */
     uint64_t purge_requests;
     struct bucket_names *names;
     struct fiber_mutex turn; /* one pack at a time bounds the memory and the load */
@@ -166,6 +169,7 @@ struct load {
     const struct pack_draft *draft;
     const struct pack_queue_page *page;
     struct bytes stored[PACK_QUEUE_PAGE_MAX]; /* empty: the candidate is skipped */
+    bool has_own_block[PACK_QUEUE_PAGE_MAX];
     uint32_t next;
     uint32_t unreadable;
     enum err err;
@@ -179,15 +183,18 @@ static void load_free(struct load *load)
 }
 DEFINE_AUTO(load, load_free)
 
-static enum err read_packed(struct io *io, const struct pack_draft *draft,
+/* Of a version that is packed, or has a block of its own. */
+static enum err read_stored(struct io *io, const struct pack_draft *draft,
                             const struct object *object, struct bytes *out_stored)
 {
     AUTO(buf) buf = NULL;
     size_t at = 0;
-    uint32_t bytes = extent_of_small(object).ref.bytes;
-    TRY(block_read(io, draft->storage, &object->blocks[0], object->pack.offset, bytes, draft->pool,
-                   &buf, &at));
-    TRY(packed_bytes_check(&object->pack, buf_slice(buf, at, bytes)));
+    bool is_packed = object->layout == LAYOUT_PACKED;
+    uint32_t bytes = is_packed ? extent_of_small(object).ref.bytes : object->blocks[0].bytes;
+    TRY(block_read(io, draft->storage, &object->blocks[0], is_packed ? object->pack.offset : 0,
+                   bytes, draft->pool, &buf, &at));
+    if (is_packed)
+        TRY(packed_bytes_check(&object->pack, buf_slice(buf, at, bytes)));
     bytes_append(out_stored, buf_slice(buf, at, bytes));
     return OK;
 }
@@ -205,11 +212,14 @@ static enum err load_candidate(struct io *io, struct load *load, uint32_t index)
     if (err != OK)
         return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? OK : err;
     stored->max = META_INLINE_ENCRYPTED_BYTES_MAX;
-    if (candidate->inline_bytes > 0) {
+    load->has_own_block[index] = object->layout == LAYOUT_BLOCKS && object_is_small(object);
+    if (candidate->inline_bytes > 0 && !load->has_own_block[index]) {
         bytes_append(stored, object->inline_bytes); /* none if another packer was faster */
         return OK;
     }
-    err = object->layout == LAYOUT_PACKED ? read_packed(io, draft, object, stored) : ERR_CORRUPT;
+    err = object->layout == LAYOUT_PACKED || load->has_own_block[index]
+              ? read_stored(io, draft, object, stored)
+              : ERR_CORRUPT;
     if (err == OK || err == ERR_CANCELED)
         return err;
     load->unreadable++; /* it stays in its queue, and does not hold up the others */
@@ -245,7 +255,7 @@ static enum err add_page(struct io *io, struct pack_task *task, struct pack_draf
     TRY(load->err);
     if (load->unreadable > 0) {
         task->queued_ms = 0;
-        log_warn("pack: cannot read some objects of sparse packs; see `shale admin status` "
+        log_warn("pack: cannot read some small objects; see `shale admin status` "
                  "bucket=%s count=%u",
                  draft->bucket->name, load->unreadable);
     }
@@ -255,7 +265,7 @@ static enum err add_page(struct io *io, struct pack_task *task, struct pack_draf
             continue;
         if (!pack_draft_has_room(draft, stored.bytes))
             TRY(store(io, task, draft));
-        pack_draft_add(draft, &page->candidates[i], stored);
+        pack_draft_add(draft, &page->candidates[i], stored, load->has_own_block[i]);
     }
     return OK;
 }
@@ -606,11 +616,26 @@ static enum err build_queue(struct io *io, struct packer *packer, uint32_t level
     return OK;
 }
 
-static enum err coordinate(struct io *io, struct packer *packer)
+/* Decide, and tell the writers of all hosts. ERR_BUSY: too little is known yet. */
+static enum err publish_decision(struct io *io, struct packer *packer)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, packer->meta, &level));
     TRY(decide(io, packer));
+    if (!level_has(level, FEATURE_PACKED_BLOCKS))
+        return OK;
+    if (!packer->facts.metadata.known && packer->facts.mode == PACK_MODE_AUTO)
+        return ERR_BUSY;
+    return storage_set_small_blocks(io, packer->options.storage,
+                                    pack_policy_shards(&packer->facts));
+}
+
+static enum err coordinate(struct io *io, struct packer *packer)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, packer->meta, &level));
+    enum err err = publish_decision(io, packer);
+    TRY(err == ERR_BUSY ? OK : err);
     return packer->state == PACKING_ACTIVE ? build_queue(io, packer, level) : OK;
 }
 
@@ -626,7 +651,15 @@ static enum err host_step(struct io *io, struct task *task)
     bool is_due = io_now_ns(io) - packer->since_ns >= interval_ms * IO_NS_PER_MS;
     packer->has_settled |= is_due && err == OK;
     report_state(packer);
-    if (!options->is_coordinator(options->context) || !options->may_run(options->context))
+    bool coordinates =
+        options->is_coordinator(options->context) && options->may_run(options->context);
+    /* A single host need not wait for the flags of others. */
+    if (options->cluster == NULL && !packer->has_settled && !packer->has_published) {
+        packer->has_published = coordinates && publish_decision(io, packer) == OK;
+        task->pause_ms = packer->has_published ? task->pause_ms
+                                               : MIN(task->pause_ms, (uint64_t)PUBLISH_RETRY_MS);
+    }
+    if (!coordinates)
         return task_idle(task);
     if (!is_due)
         return task_skip(task);

@@ -163,8 +163,11 @@ static bool is_twin(struct io *io, struct rescue *rescue, const struct find *fin
     AUTO(object) listed = NULL;
     if (meta_version_find(io, rescue->meta, found->bucket_id, found->key, &ref, false, &listed) !=
             OK ||
-        layout_is_small(listed->layout))
+        listed->layout == LAYOUT_INLINE)
         return false;
+    if (listed->layout == LAYOUT_PACKED) /* it may have had a block of its own */
+        return found->upload_id == 0 && block_id_equal(listed->write_id, found->write_id) &&
+               block_probe(io, rescue->storage, &listed->blocks[0]) == OK;
     bool is_same_write = found->upload_id != 0 ? listed->upload_id == found->upload_id
                                                : block_id_equal(listed->write_id, found->write_id);
     if (!is_same_write && chunks_bytes_of(listed->bytes, listed->encryption) != found->bytes)

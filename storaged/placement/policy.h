@@ -48,6 +48,7 @@ struct layout {
     bool fast[STORAGE_CLASS_COUNT];
     uint8_t compression[STORAGE_CLASS_COUNT]; /* of enum compression */
     bool predates_compression;                /* storage_keep_uncompressed */
+    bool has_small_blocks;                    /* storage_set_small_blocks */
     /* Of class 0, and of the classes with their own profile. */
     struct class_promise promises[STORAGE_CLASS_COUNT];
 };

@@ -20,6 +20,7 @@ enum {
     PROFILE_VERSION_PROMISE = 3,
     HOST_FAILURES_STORED_MAX = 2,
     ROW_PREDATES_COMPRESSION = STORAGE_CLASS_COUNT, /* follows the rows of the classes */
+    ROW_SMALL_BLOCKS,
 };
 
 /* One row, so that a change of the class and of its promise are one commit. */
@@ -128,12 +129,13 @@ static void log_overridden_flag(const struct storage *storage, enum compression 
 
 enum err profile_settings_load(struct io *io, const struct storage *storage, struct layout *layout)
 {
-    static_assert((int)ROW_PREDATES_COMPRESSION < (int)META_SETTING_LIST_MAX);
+    static_assert((int)ROW_SMALL_BLOCKS < (int)META_SETTING_LIST_MAX);
     AUTO(setting_page) page = NULL;
     TRY(meta_setting_list(io, storage->meta, SETTING_PROFILE, 0, &page));
     for (uint32_t i = 0; i < page->count; i++) {
         uint64_t id = page->settings[i].id;
         layout->predates_compression |= id == ROW_PREDATES_COMPRESSION;
+        layout->has_small_blocks |= id == ROW_SMALL_BLOCKS;
         if (id >= STORAGE_CLASS_COUNT)
             continue;
         struct class_row row = {0};
@@ -222,6 +224,28 @@ bool storage_class_compresses(const struct storage *storage, uint8_t storage_cla
 bool storage_client_compresses(const struct storage_client *client, uint8_t storage_class)
 {
     return storage_class_compresses(client->storage, storage_class);
+}
+
+enum err storage_set_small_blocks(struct io *io, struct storage *storage, bool is_on)
+{
+    pthread_mutex_lock(storage->mutex);
+    bool was_on = storage->topology->layout.has_small_blocks;
+    pthread_mutex_unlock(storage->mutex);
+    if (was_on == is_on)
+        return OK;
+    TRY(meta_setting_put(io, storage->meta, SETTING_PROFILE, ROW_SMALL_BLOCKS, NULL,
+                         is_on ? SLICE_LITERAL("\1") : slice_of(NULL, 0)));
+    return storage_profiles_refresh(io, storage);
+}
+
+bool storage_client_has_small_blocks(const struct storage_client *client)
+{
+    const struct storage *storage = client->storage;
+    pthread_mutex_lock(storage->mutex);
+    const struct layout *layout = &storage->topology->layout;
+    bool is_on = layout->has_small_blocks && !layout_has_fast_tier(layout);
+    pthread_mutex_unlock(storage->mutex);
+    return is_on && atomic_load(&storage->classes[STORAGE_CLASS_STANDARD].rung) != 0;
 }
 
 /* The coordinator then commits to the parity that the layout asks for. */

@@ -5,6 +5,7 @@
 #include "erasure/geometry.h"
 #include "gone.h"
 #include "meta/collection.h"
+#include "meta/pack.h"
 #include "storaged/drive_records.h"
 #include "storaged/topology.h"
 #include "volumes.h"
@@ -248,9 +249,9 @@ static enum err search(struct io *io, struct stray_records *strays)
 static bool has_rewritten_copy(const struct stray_records *strays, const struct object *object,
                                uint32_t bytes)
 {
-    if (object->layout == LAYOUT_PACKED)
-        return has_enough_shards(strays, trait_of_pack(object->bucket_id), 0);
-    for (unsigned other = 0; other <= ANY_CLASS; other++) {
+    if (object_is_small(object) && has_enough_shards(strays, trait_of_pack(object->bucket_id), 0))
+        return true;
+    for (unsigned other = 0; object->layout != LAYOUT_PACKED && other <= ANY_CLASS; other++) {
         uint64_t trait = trait_of_transition(bytes, (uint8_t)other);
         if (other != object->storage_class && has_enough_shards(strays, trait, 0))
             return true;

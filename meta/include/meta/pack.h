@@ -1,20 +1,23 @@
 /* Packs: blocks that hold the bytes of many small versions.
  *
- * A small version is written inline, and waits in the pack queue of its bucket. The packer
+ * A small version is written inline or, above PACK_BLOCK_BYTES_MIN, perhaps as a block of its own,
+ * and waits in the pack queue of its bucket. The packer
  * (node/packer.c) writes queued versions into a block, stages the block under an intent, switches
  * the versions to it in batches and drops the intent. Each version is then a referrer of the block.
  * When less than half of a pack is live, its versions enter a second queue, to be repacked. Small
  * packs of one bucket are merged by treating them as sparse together.
  * A purge does the same to every stale pack: one that holds bytes of a version that has left it.
  *
- *     inline, queued --> packed --(pack is sparse)--> packed, queued --> packed elsewhere
+ *     as written, queued --> packed --(pack is sparse)--> packed, queued --> packed elsewhere
  *
  * Packing changes nothing but the location of a version's bytes (I84). */
 #pragma once
+#include "base/encode.h"
 #include "meta/client.h"
 
 enum {
     PACK_INLINE_BYTES_MAX = 1 << 10, /* a version of up to this size stays inline */
+    PACK_BLOCK_BYTES_MIN = 8 << 10,  /* above it, shards take half the writes of inline replicas */
     PACK_BYTES_MAX = 8 << 20,
     PACK_SMALL_BYTES = 1 << 20,   /* a pack with fewer live bytes is merged with others, */
     PACK_MERGE_FACTOR = 4,        /* once that yields one of so many times its size */
@@ -22,6 +25,14 @@ enum {
     PACK_QUEUE_PAGE_MAX = 256,
     PACK_PAGE_MAX = 64,
 };
+
+/* It is inline or packed, or may be packed at any moment. Nothing may then rely on its blocks. */
+static inline bool object_is_small(const struct object *object)
+{
+    return layout_is_small(object->layout) ||
+           (object->layout == LAYOUT_BLOCKS && object->bytes > PACK_BLOCK_BYTES_MIN &&
+            object->bytes <= META_INLINE_BYTES_MAX);
+}
 
 /* One bounded step towards a complete queue of inline versions. From the first on, every write
  * maintains the queue, and the steps add the versions that existed before. Further steps
@@ -33,7 +44,7 @@ struct pack_candidate {
     struct slice key;
     uint64_t stamp;
     uint64_t queued_ms;
-    uint32_t inline_bytes; /* 0: the version is in a sparse pack */
+    uint32_t inline_bytes; /* or those of its own block. 0: the version is in a sparse pack */
 };
 struct pack_queue_page {
     struct pack_candidate candidates[PACK_QUEUE_PAGE_MAX];
@@ -62,7 +73,13 @@ struct pack_member {
     uint64_t stamp;
     uint32_t bytes; /* stored */
     struct pack_slot slot;
+    /* Only of a version with its own block: pack_hash_of the hash of the bytes in the pack. */
+    uint64_t block_hash;
 };
+static inline uint64_t pack_hash_of(const struct hash128 *hash)
+{
+    return load_u64(hash->bytes) | 1; /* never 0 */
+}
 struct pack_commit {
     uint64_t bucket_id;
     uint64_t intent; /* holds `block`, and stays open */

@@ -35,6 +35,13 @@ uint64_t storage_fast_classes(const struct storage *storage);
 bool storage_class_compresses(const struct storage *storage, uint8_t storage_class);
 bool storage_client_compresses(const struct storage_client *client, uint8_t storage_class);
 
+/* Whether STANDARD objects above PACK_BLOCK_BYTES_MIN (meta/pack.h) are written as blocks. Never
+ * with fast drives, on which the metadata takes them far sooner than the other drives would, nor
+ * while too few drives can take a block. */
+bool storage_client_has_small_blocks(const struct storage_client *client);
+/* For all hosts, which learn it within seconds. On reactor 0. Errors: meta/client.h. */
+enum err storage_set_small_blocks(struct io *io, struct storage *storage, bool is_on);
+
 /* Replace the setting of a class. The caller has checked a change of the profile or the tier with
  * storage_estimate. `allows_lower_parity` releases the class from the host and zone failures that
  * it was promised, and for class 0 the cluster from its committed parity. On reactor 0.

@@ -19,7 +19,7 @@ LARGE = os.urandom(300_000)
 def start_with_small_disk(new_cluster, loop_disk, number, drives):
     """The disk is the first drive of that host, which gets its metadata replica."""
     disk = loop_disk(1100)
-    cluster = new_cluster(3, drives)
+    cluster = new_cluster(3, drives, ["--pack", "never"])  # which keeps SMALL inline
     cluster.hosts[number].directories[0] = disk.mount_point / "drive"
     cluster.start().wait_until_whole()  # a leader counts no voter that it has not heard of
     assert request(cluster.hosts[1], "PUT", "data").status == 200

@@ -31,14 +31,14 @@ def allocated(drives, pattern):
 
 def test_packed_objects_are_read_copied_repacked_and_extracted(new_server, tmp_path):
     server = six_drives(new_server, tmp_path, SOON)
-    objects = fill(server, 20, 16 << 10) | {"tiny": content(98, 1024), "secret": content(99, 16 << 10)}
+    objects = fill(server, 40, 8 << 10) | {"tiny": content(98, 1024), "secret": content(99, 8 << 10)}
     assert request(server, "PUT", BUCKET, "tiny", body=objects["tiny"]).status == 200
     encrypted = {"x-amz-server-side-encryption": "AES256"}
     assert request(server, "PUT", BUCKET, "secret", headers=encrypted, body=objects["secret"]).status == 200
     listing = request(server, "GET", BUCKET, query=[("versions", "")]).body
     assert where(server, "00007")["stored_in"] == "metadata"
     resume(server)
-    wait_until_packed([server], 21)
+    wait_until_packed([server], 41)
 
     place = where(server, "00007")
     assert (place["stored_in"], place["packed"], place["drives_to_lose"]) == ("blocks", True, 2)
@@ -52,14 +52,48 @@ def test_packed_objects_are_read_copied_repacked_and_extracted(new_server, tmp_p
     assert request(server, "PUT", "other", "copy", headers=copy).status == 200
     copied = objects["00003"]
 
-    delete(server, objects, [f"{number:05}" for number in range(17)])
+    delete(server, objects, [f"{number:05}" for number in range(34)])
     assert eventually(lambda: server.metrics()["shale_storage_shards_punched_total"] == 6, 60)
     assert_readable(server, objects)
     assert request(server, "GET", "other", "copy").body == copied
     server.stop()
     assert fsck(*server.directories)[0] == 0
-    for key in ("00018", "secret"):
+    for key in ("00038", "secret"):
         assert shale_bytes("extract", "-o", "-", *server.directories, f"{BUCKET}/{key}")[:2] == (0, objects[key])
+
+
+def test_objects_above_8_kib_are_written_as_shards_and_packed_later(new_server, tmp_path):
+    server = six_drives(new_server, tmp_path, SOON)
+    assert eventually(lambda: "small objects are packed into blocks" in server.log(), 60)
+    objects = fill(server, 24, 12 << 10) | {"secret": content(99, 16 << 10), "inline": content(98, 8 << 10)}
+    encrypted = {"x-amz-server-side-encryption": "AES256"}
+    assert request(server, "PUT", BUCKET, "secret", headers=encrypted, body=objects["secret"]).status == 200
+    assert request(server, "PUT", BUCKET, "inline", body=objects["inline"]).status == 200
+    append = {"x-amz-write-offset-bytes": str(12 << 10)}
+    assert request(server, "PUT", BUCKET, "00001", headers=append, body=b"more").status == 200
+    objects["00001"] += b"more"
+    places = [where(server, key) for key in ("00001", "secret", "inline")]
+    assert [(place["stored_in"], place.get("packed", False)) for place in places] == [
+        ("blocks", False),
+        ("blocks", False),
+        ("metadata", False),
+    ]
+    resume(server)
+    wait_until_packed([server], 26)
+    assert where(server, "secret")["packed"]
+    assert eventually(lambda: server.metrics()["shale_storage_shards_punched_total"] == 6 * 26, 60)
+    assert_readable(server, objects)
+
+    server.flags += ["--pack", "never"]
+    server.restart()
+
+    def is_inline():
+        assert request(server, "PUT", BUCKET, "later", body=objects["00002"]).status == 200
+        return where(server, "later")["stored_in"] == "metadata"
+
+    assert eventually(is_inline, 60)
+    server.stop()
+    assert fsck(*server.directories)[0] == 0
 
 
 @pytest.mark.full

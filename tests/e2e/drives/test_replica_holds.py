@@ -12,7 +12,7 @@ from helpers.problems import assert_problems
 from helpers.wire import eventually, request
 
 pytestmark = pytest.mark.full
-COUNT, SIZE = 20, 16 << 10
+COUNT, SIZE = 40, 8 << 10
 PUNCHED = "shale_storage_shards_punched_total"
 
 

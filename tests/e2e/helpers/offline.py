@@ -13,7 +13,7 @@ from helpers.wire import Connection, encode_path, multipart_etag, request
 
 OBJECTS = {
     "empty": (1, 0),
-    "inline": (2, 16 << 10),
+    "inline": (2, 8 << 10),
     "one block": (3, (16 << 10) + 1),
     "folder/megabytes": (4, 3 * MIB + 17),
 }

@@ -51,6 +51,22 @@ static void blocks_must_tolerate_what_the_metadata_does(void **unused)
     expect_refusal(facts, PACKING_LESS_TOLERANT);
 }
 
+static void larger_objects_get_shards_only_if_those_are_cheaper_and_as_safe(void **unused)
+{
+    (void)unused;
+    struct pack_facts facts = usual();
+    facts.paused = true;
+    assert_true(pack_policy_shards(&facts));
+    facts.mode = PACK_MODE_NEVER;
+    assert_false(pack_policy_shards(&facts));
+    facts.mode = PACK_MODE_ALWAYS;
+    facts.data_target.drives = 1;
+    assert_false(pack_policy_shards(&facts));
+    facts = usual();
+    facts.voters = 2;
+    assert_false(pack_policy_shards(&facts));
+}
+
 static void packing_must_save_space(void **unused)
 {
     (void)unused;
@@ -98,6 +114,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_must_tolerate_what_the_metadata_does),
+        cmocka_unit_test(larger_objects_get_shards_only_if_those_are_cheaper_and_as_safe),
         cmocka_unit_test(packing_must_save_space),
         cmocka_unit_test(no_mode_accepts_a_degraded_block_or_ignores_a_pause),
         cmocka_unit_test(the_most_cautious_flags_win_in_any_order),

@@ -141,10 +141,14 @@ static bool prepare(struct world *world, bool repack, uint32_t missing, struct d
         const struct pack_candidate *candidate = &draft->page->candidates[commit->count];
         AUTO(object) object = find(world, candidate->key, STAMPED(candidate->stamp));
         assert_non_null(object);
-        assert_int_equal(object->layout, repack ? LAYOUT_PACKED : LAYOUT_INLINE);
-        assert_int_equal(candidate->inline_bytes, object->inline_bytes.bytes);
+        assert_int_equal(object->layout == LAYOUT_PACKED, repack);
+        assert_int_equal(candidate->inline_bytes, repack ? 0 : object->bytes);
         draft->members[commit->count++] = (struct pack_member){
-            candidate->key, candidate->stamp, (uint32_t)object->bytes, {bytes, crc_of(object)}};
+            candidate->key,
+            candidate->stamp,
+            (uint32_t)object->bytes,
+            {bytes, crc_of(object)},
+            object->layout == LAYOUT_BLOCKS ? pack_hash_of(&object->blocks[0].hash) : 0};
         bytes += (uint32_t)object->bytes;
     }
     if (bytes == 0)
@@ -257,6 +261,46 @@ static void a_doubtful_pack_takes_no_member(void **state)
     assert_int_equal(meta_pack_commit(NULL, world->client, &draft.commit), ERR_STALE_EPOCH);
     assert_int_equal(rows_of(world, TABLE_INLINE), 3);
     assert_int_equal(rows_of(world, TABLE_PACK), 0);
+}
+
+static void put_block(struct world *world, struct slice key, uint32_t bytes, uint8_t storage_class)
+{
+    struct block_ref block = block_next(world, bytes);
+    store_u64(block.hash.bytes, 2 * block.id.sequence);
+    struct object_put order = {.bucket_id = world->bucket_id,
+                               .key = key,
+                               .bytes = bytes,
+                               .blocks = &block,
+                               .leases = &world->lease,
+                               .block_count = 1,
+                               .storage_class = storage_class};
+    EXPECT_OK(meta_object_put(NULL, world->client, &order, &(struct object_written){0}));
+}
+
+static void a_small_block_of_standard_is_packed_only_with_its_hash(void **state)
+{
+    struct world *world = *state;
+    AUTO_VALUE(draft) draft = {0};
+    build_queue(world);
+    put_block(world, A, 12000, STORAGE_CLASS_STANDARD);
+    assert_int_equal(rows_of(world, TABLE_PACK_QUEUE), 0);
+    EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_LATEST));
+    put_block(world, B, META_INLINE_BYTES_MAX + 1, STORAGE_CLASS_STANDARD);
+    put_block(world, C, 12000, STORAGE_CLASS_STANDARD);
+    put_block(world, C, 12000, STORAGE_CLASS_GLACIER);
+    assert_int_equal(rows_of(world, TABLE_PACK_QUEUE), 0);
+
+    put_block(world, A, META_INLINE_BYTES_MAX, STORAGE_CLASS_STANDARD);
+    copy(world, A, B, STORAGE_CLASS_STANDARD);
+    assert_true(prepare(world, false, 0, &draft));
+    draft.members[1].block_hash += 2;
+    assert_int_equal(meta_pack_commit(NULL, world->client, &draft.commit), ERR_INVALID);
+    assert_int_equal(layout_of(world, A), LAYOUT_BLOCKS);
+    drop_intent(world, &draft);
+    pack_all(world, false);
+    assert_int_equal(layout_of(world, A), LAYOUT_PACKED);
+    assert_int_equal(layout_of(world, B), LAYOUT_PACKED);
+    assert_int_equal(rows_of(world, TABLE_PACK_QUEUE), 0);
 }
 
 static void a_pack_lives_as_long_as_any_member_or_copy(void **state)
@@ -581,6 +625,7 @@ int main(void)
         TEST(packing_changes_only_the_location),
         TEST(a_commit_undoes_no_overwrite_or_delete),
         TEST(a_doubtful_pack_takes_no_member),
+        TEST(a_small_block_of_standard_is_packed_only_with_its_hash),
         TEST(a_pack_lives_as_long_as_any_member_or_copy),
         TEST(a_pack_that_lost_a_member_is_stale_until_it_is_rewritten),
         TEST(a_version_that_is_deleted_before_the_commit_makes_its_pack_stale),

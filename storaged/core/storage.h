@@ -93,6 +93,9 @@ struct class_placement {
     _Atomic bool diverts;          /* the rung fits without the saturated hosts */
     _Atomic uint64_t vain_ns;      /* when a request looked for better volumes in vain; 0: never */
     _Atomic uint32_t vain_fitness; /* of what it found */
+    /* With the mutex. The volume that this host's blocks go to for a while (placement.c). */
+    uint64_t run_volume, run_bytes; /* of blocks, so far */
+    uint64_t placed_bytes;          /* in all runs */
 };
 
 /* The progress of upkeep_sweep; home reactor. */

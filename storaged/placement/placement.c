@@ -1,6 +1,7 @@
 /* See placement.h. */
 #include "placement.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
@@ -27,6 +28,8 @@ enum {
     META_TIMEOUT_S = 10,
     DRAIN_POLL_MS = 20,
     HOST_LOOK_MS = 100,
+    RUN_SLOT_BYTES_MAX = 16 << 20, /* a hard disk reads for as long as ten seeks take */
+    RUNS_MIN = 32, /* since the start, so that little data still fills all volumes */
 };
 #define LOOK_AGAIN_NS IO_NS_PER_S
 /* When a host was just lost: others may have to agree on who makes volumes. */
@@ -50,8 +53,9 @@ struct choice {
     enum fitness fitness;              /* of the candidates */
     uint32_t seen;                     /* as fit as they are */
     struct candidate first, second;
-    bool full;           /* some volume only lacks space */
-    uint32_t full_bytes; /* for a shard of so many bytes */
+    struct volume_entry *running; /* that of the host's run, if it is among them */
+    bool full;                    /* some volume only lacks space */
+    uint32_t full_bytes;          /* for a shard of so many bytes */
 };
 
 static bool is_best(const struct choice *choice)
@@ -69,7 +73,10 @@ static void consider(struct choice *choice, struct candidate candidate, enum fit
     if (fitness < choice->fitness) {
         choice->fitness = fitness;
         choice->seen = 0;
+        choice->running = NULL;
     }
+    if (candidate.entry->volume.id == choice->placement->run_volume)
+        choice->running = candidate.entry;
     choice->seen++;
     if (choice->seen == 1) {
         choice->first = candidate;
@@ -133,6 +140,34 @@ static struct choice search_share_first(struct storage *storage, struct reactor_
     return all;
 }
 
+static bool has_same_drives(const struct volume_entry *a, const struct volume_entry *b)
+{
+    unsigned common = 0;
+    for (unsigned i = 0; i < volume_slots(a); i++) {
+        for (unsigned k = 0; k < volume_slots(b); k++)
+            common += a->targets[i] == b->targets[k];
+    }
+    return common == volume_slots(a) && common == volume_slots(b) &&
+           a->volume.data_shards == b->volume.data_shards;
+}
+
+/* Volumes on the same drives take turns in long runs, which costs no drive any load. A rebuild then
+ * finds the records of a volume side by side. With storage->mutex held. */
+static struct volume_entry *continue_run(const struct choice *choice, struct volume_entry *drawn,
+                                         uint32_t bytes)
+{
+    struct class_placement *placement = choice->placement;
+    uint64_t bytes_max = MIN((uint64_t)RUN_SLOT_BYTES_MAX * drawn->volume.data_shards,
+                             placement->placed_bytes / RUNS_MIN);
+    bool continues = choice->running != NULL && placement->run_bytes + bytes <= bytes_max &&
+                     has_same_drives(choice->running, drawn);
+    struct volume_entry *entry = continues ? choice->running : drawn;
+    placement->run_volume = entry->volume.id;
+    placement->run_bytes = (continues ? placement->run_bytes : 0) + bytes;
+    placement->placed_bytes += bytes;
+    return entry;
+}
+
 /* The entry has a reference of the caller's; NULL: no volume fits. */
 static struct volume_entry *pick(struct io *io, struct storage *storage, uint8_t storage_class,
                                  uint32_t bytes, struct choice *out_choice)
@@ -150,7 +185,7 @@ static struct volume_entry *pick(struct io *io, struct storage *storage, uint8_t
          (choice.second.load == choice.first.load && random_below(&reactor->random, 2) == 0)))
         entry = choice.second.entry;
     if (entry != NULL)
-        (void)volume_ref(entry); /* the caller's */
+        entry = volume_ref(continue_run(&choice, entry, bytes != 0 ? bytes : BLOCK_BYTES_MAX));
     pthread_mutex_unlock(storage->mutex);
     *out_choice = choice;
     return entry;

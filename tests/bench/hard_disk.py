@@ -5,7 +5,9 @@ of requirements.txt.
 """
 
 import contextlib
+import ctypes
 import multiprocessing
+import multiprocessing.sharedctypes
 import os
 import pathlib
 import stat
@@ -24,22 +26,34 @@ WAIT_SECONDS_MAX = 60
 EVICTION_SECONDS = 0.5
 
 
+class Meter(ctypes.Structure):
+    """What a disk has done. Its process shares this with the caller of `mounted`."""
+
+    _fields_ = (("is_instant", ctypes.c_bool), ("seeks", ctypes.c_int64), ("busy_seconds", ctypes.c_double))
+
+
 class Platter:
     """The FUSE operations of a file system whose root is the disk."""
 
     use_ns = True
 
-    def __init__(self, contents: int) -> None:
+    def __init__(self, contents: int, meter: Meter) -> None:
         self.contents = contents
+        self.meter = meter
         self.head = 0
         self.idle_since = 0.0
 
     def pass_over(self, offset: int, size: int) -> None:
         gap, self.head = offset - self.head, offset + size
-        approach = gap / BYTES_PER_SECOND if 0 <= gap <= NEAR_BYTES else SEEK_SECONDS
+        is_near = 0 <= gap <= NEAR_BYTES
+        seconds = (gap / BYTES_PER_SECOND if is_near else SEEK_SECONDS) + size / BYTES_PER_SECOND
+        self.meter.seeks += not is_near
+        self.meter.busy_seconds += seconds
+        if self.meter.is_instant:
+            return
         if time.monotonic() > self.idle_since + WAKE_UP_SECONDS:
             self.idle_since = time.monotonic()
-        self.idle_since += approach + size / BYTES_PER_SECOND
+        self.idle_since += seconds
         time.sleep(max(0, self.idle_since - time.monotonic()))
 
     def getattr(self, _path: str, _handle: int | None = None) -> dict[str, int]:
@@ -58,12 +72,12 @@ class Platter:
         return os.pwrite(self.contents, data, offset)
 
 
-def serve(device: pathlib.Path) -> None:
-    contents = os.memfd_create("disk")
+def serve(device: pathlib.Path, meter: Meter) -> None:
+    contents = os.open("/dev/shm", os.O_TMPFILE | os.O_RDWR)  # noqa: S108
     os.ftruncate(contents, DISK_BYTES)
     flags = "-q", "-Tlargefile", "-Jsize=64", "-Elazy_journal_init=1,lazy_itable_init=1"
     subprocess.run(["mkfs.ext4", *flags, f"/proc/{os.getpid()}/fd/{contents}"], check=True)
-    mfusepy.FUSE(Platter(contents), str(device), raw_fi=True, foreground=True, nothreads=True)
+    mfusepy.FUSE(Platter(contents, meter), str(device), raw_fi=True, foreground=True, nothreads=True)
 
 
 def unmount(path: pathlib.Path) -> None:
@@ -73,22 +87,27 @@ def unmount(path: pathlib.Path) -> None:
         time.sleep(0.2)
 
 
+def drop_cached_objects(folder: pathlib.Path) -> None:
+    for parent, _, names in os.walk(folder):
+        for name in names:
+            if name.endswith(".seg") or name in ("part.1", "xl.meta"):
+                with contextlib.suppress(OSError), open(f"{parent}/{name}", "rb") as file:
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def evict(folder: pathlib.Path) -> None:
     """Keep the objects of both servers out of the page cache, as if they stored far more than it holds."""
     while True:
-        for parent, _, names in os.walk(folder):
-            for name in names:
-                if name.endswith(".seg") or name in ("part.1", "xl.meta"):
-                    with contextlib.suppress(OSError), open(f"{parent}/{name}", "rb") as file:
-                        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        drop_cached_objects(folder)
         time.sleep(EVICTION_SECONDS)
 
 
 @contextlib.contextmanager
-def mounted(folder: pathlib.Path) -> Iterator[None]:
+def mounted(folder: pathlib.Path, evicts: bool = True) -> Iterator[Meter]:
+    meter = multiprocessing.sharedctypes.RawValue(Meter)
     device = folder.with_suffix(".disk")
     device.touch()
-    child = multiprocessing.get_context("fork").Process(target=serve, args=(device,), daemon=True)
+    child = multiprocessing.get_context("fork").Process(target=serve, args=(device, meter), daemon=True)
     child.start()
     while device.stat().st_size == 0:
         assert child.is_alive()
@@ -98,8 +117,9 @@ def mounted(folder: pathlib.Path) -> Iterator[None]:
         options = "loop,noatime,noinit_itable,no_prefetch_block_bitmaps"
         subprocess.run(["mount", "-text4", "-o", options, device, folder], check=True)
         mounts.callback(unmount, folder)
-        evictor = multiprocessing.get_context("fork").Process(target=evict, args=(folder,), daemon=True)
-        evictor.start()
-        mounts.callback(evictor.kill)
-        yield
+        if evicts:
+            evictor = multiprocessing.get_context("fork").Process(target=evict, args=(folder,), daemon=True)
+            evictor.start()
+            mounts.callback(evictor.kill)
+        yield meter
     child.join()

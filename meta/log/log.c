@@ -766,7 +766,9 @@ enum err meta_log_cut(struct io *io, struct meta_log *log, uint64_t group, uint6
             break;
         any = true;
         assert_valid(log);
-        TRY(delete_segment(io, log, number));
+        log->deleting_count++;
+        TRY(delete_segment(io, log, number)); /* after an error the file may be left */
+        log->deleting_count--;
     }
     gauge_set(log->segments, log->state.segment_count);
     if (any && log->no_space)
@@ -814,6 +816,11 @@ struct budget *meta_log_budget(const struct meta_log *log)
 uint64_t meta_log_bytes(const struct meta_log *log)
 {
     return log_state_bytes(&log->state);
+}
+
+bool meta_log_has_cut_files(const struct meta_log *log)
+{
+    return log->deleting_count > 0;
 }
 
 uint32_t meta_log_segment_count(const struct meta_log *log)

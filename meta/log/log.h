@@ -130,3 +130,5 @@ uint64_t meta_log_unallocated_bytes(const struct meta_log *log);
 /* Bytes of the batches it holds. */
 uint64_t meta_log_bytes(const struct meta_log *log);
 uint32_t meta_log_segment_count(const struct meta_log *log);
+/* Whether the file of a segment that has been cut may still exist. */
+bool meta_log_has_cut_files(const struct meta_log *log);

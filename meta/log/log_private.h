@@ -14,6 +14,7 @@ struct meta_log {
     struct log_file *current; /* NULL: the next batch begins a segment */
     struct log_file *spares[META_LOG_SPARES];
     uint32_t spare_count;
+    uint32_t deleting_count;          /* of segments that have been cut */
     uint64_t number_next, bytes_next; /* of the next spare */
     uint64_t current_since_ns;
     struct list pending; /* struct pending */

@@ -285,7 +285,8 @@ static enum err advance(struct io *io, struct meta_server *server)
     purge->index = MIN(purge->index, MAX(own_log(server)->last_index, 1)); /* after a truncation */
     enum err err = purge_store(io, server);
     purge_log(io, server);
-    if (purge->store == STORE_PURGE_NONE && is_log_purged(server))
+    if (purge->store == STORE_PURGE_NONE && is_log_purged(server) &&
+        !meta_log_has_cut_files(server->log))
         finish(io, server);
     else
         warn_if_overdue(io, server);

@@ -245,29 +245,49 @@ enum s3_error webhdfs_get_content_summary(struct io *io, struct webhdfs_call *ca
     return tree_retry(io, call, summarize);
 }
 
-/* Advance *page to the one that has the report of this bucket. It has none if it was deleted. */
-static enum err add_reported(struct io *io, struct meta_client *meta, struct slice name,
-                             struct bucket_report_page **page, uint32_t *next, uint64_t *bytes)
+struct report_reader {
+    struct meta_client *meta;
+    struct bucket_report_page *page;
+    uint32_t next;
+};
+
+static void report_reader_deinit(struct report_reader *reader)
 {
-    for (;; ++*next) {
-        if (*page == NULL || (*next >= (*page)->count && (*page)->next[0] != '\0')) {
-            AUTO(bucket_report_page) former = TAKE(*page);
-            struct slice before = slice_first(name, name.bytes - 1);
-            struct slice passed = slice_of_text(former != NULL ? former->next : "");
-            TRY(meta_bucket_usage_list(io, meta,
-                                       slice_compare(passed, before) > 0 ? passed : before, page));
-            *next = 0;
-        }
-        if (*next >= (*page)->count && (*page)->next[0] == '\0')
-            return OK;
-        if (*next >= (*page)->count)
+    bucket_report_page_free(reader->page);
+}
+
+/* Read the next page, but skip what comes long before `name`. */
+static enum err read_reports(struct io *io, struct report_reader *reader, struct slice name)
+{
+    AUTO(bucket_report_page) former = TAKE(reader->page);
+    struct slice passed = slice_of_text(former != NULL ? former->next : "");
+    struct slice before = slice_first(name, name.bytes - 1);
+    reader->next = 0;
+    return meta_bucket_usage_list(
+        io, reader->meta, slice_compare(passed, before) > 0 ? passed : before, &reader->page);
+}
+
+/* The names ascend from call to call. A bucket that has just been deleted adds nothing. */
+static enum err add_reported(struct io *io, struct report_reader *reader, struct slice name,
+                             uint64_t *bytes)
+{
+    for (;;) {
+        const struct bucket_report_page *page = reader->page;
+        if (page == NULL || reader->next == page->count) {
+            if (page != NULL && page->next[0] == '\0')
+                return OK;
+            TRY(read_reports(io, reader, name));
             continue;
-        const struct bucket_report *report = &(*page)->reports[*next];
+        }
+        const struct bucket_report *report = &page->reports[reader->next];
         int order = slice_compare(slice_of_text(report->name), name);
+        if (order == 0 && report->state == BUCKET_USAGE_UNAVAILABLE)
+            return FAIL(ERR_TIMEOUT, "a key range is unavailable bucket=%s", report->name);
         if (order == 0)
             *bytes += bucket_usage_total_bytes(&report->usage);
         if (order >= 0)
             return OK;
+        reader->next++;
     }
 }
 
@@ -280,16 +300,16 @@ static enum s3_error add_all_usage(struct io *io, struct context *context, void 
     AUTO_VALUE(bucket_iterator)
     buckets = bucket_filter_iterator(context, &filter, slice_of(NULL, 0), slice_of(NULL, 0));
     buckets.looks_up = true;
-    AUTO(bucket_report_page) page = NULL;
-    for (uint32_t next = 0; bucket_iterator_next(io, &buckets);) {
+    AUTO_VALUE(report_reader) reports = {.meta = buckets.client};
+    while (bucket_iterator_next(io, &buckets)) {
         bool counts = false;
         TRY(bucket_filter_shows(io, context, &filter, &buckets, &counts));
         if (counts)
             TRY(visibility_of_setting(io, context, &buckets, S3_OP_LIST_OBJECTS_V2, &counts));
         if (counts)
-            TRY(s3_error_from(add_reported(io, buckets.client, slice_of_text(buckets.bucket->name),
-                                           &page, &next, &totals->bytes),
-                              "bucket usage"));
+            TRY(s3_error_from(
+                add_reported(io, &reports, slice_of_text(buckets.bucket->name), &totals->bytes),
+                "bucket usage"));
     }
     return s3_error_from(buckets.err, "bucket list");
 }

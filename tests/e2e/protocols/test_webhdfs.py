@@ -218,6 +218,16 @@ def test_keys_that_are_no_paths_are_left_out(site, fs, bucket):
         assert fs.call("GETCONTENTSUMMARY", path).json["ContentSummary"]["spaceQuota"] == quota
 
 
+def test_the_status_of_the_root_sums_the_buckets_that_the_caller_can_list(site, s3, bucket):
+    for suffix, size in (("a", 100), ("b", 20), ("c", 3)):
+        s3.create_bucket(Bucket=f"{bucket}-{suffix}")
+        s3.put_object(Bucket=f"{bucket}-{suffix}", Key="key", Body=bytes(size))
+    lists = {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": f"arn:aws:s3:::{bucket}-*"}
+    reads = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}-b/*"}
+    denied = {"Effect": "Deny", "Action": "s3:ListBucket", "Resource": f"arn:aws:s3:::{bucket}-b"}
+    assert as_user(site, lists, reads, denied).call("GETSTATUS", "/").json["FsStatus"]["used"] == 103
+
+
 @pytest.mark.parametrize("key", ["d//x", "d/./x", "d/..", "d/12:00"])
 def test_a_directory_is_not_empty_whatever_its_key_is(site, fs, s3, bucket, key):
     fill(site, bucket, key)

@@ -18,7 +18,8 @@ struct bucket_filter {
     struct bytes terms;       /* likewise: of the buckets to which the caller may have access */
 };
 void bucket_filter_deinit(struct bucket_filter *filter);
-/* `out_filter` starts zeroed. S3_ACCESS_DENIED: s3:ListAllMyBuckets is explicitly denied, except in MinIO's dialect. */
+/* `out_filter` starts zeroed. S3_ACCESS_DENIED: s3:ListAllMyBuckets is explicitly denied,
+ * except in MinIO's dialect. */
 enum s3_error bucket_filter_init(struct io *io, struct context *context,
                                  struct bucket_filter *out_filter);
 /* An iterator that supplies what the filter needs. The caller may ask it for more. */

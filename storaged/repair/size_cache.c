@@ -56,7 +56,7 @@ static void queue_listing(struct recount *recount, uint32_t at)
     recount->queue[recount->count++] = at;
 }
 
-/* Take the blocks that are stranded in a volume of `origin` out of the range of list->entries[at]. */
+/* Take the stranded blocks of `origin` out of the range of list->entries[at]. */
 static void deduct_stranded(struct recount *recount, uint32_t at, uint64_t origin,
                             const struct block_page *stranded)
 {

@@ -36,7 +36,9 @@ def read_at(server: repair.Server, meters: list[hard_disk.Meter], blocks: float)
     return Reading(done, [meter.seeks for meter in meters], [meter.busy_seconds for meter in meters])
 
 
-def measure(server: repair.Server, drives: list[pathlib.Path], meters: list[hard_disk.Meter], objects: int, kib: int) -> None:
+def measure(
+    server: repair.Server, drives: list[pathlib.Path], meters: list[hard_disk.Meter], objects: int, kib: int
+) -> None:
     for meter in meters:
         meter.is_instant = True
     server.start()
@@ -50,7 +52,10 @@ def measure(server: repair.Server, drives: list[pathlib.Path], meters: list[hard
     seeks = [(b - a) / mib for a, b in zip(first.seeks, last.seeks, strict=True)]
     busy = [(b - a) / mib for a, b in zip(first.busy_seconds, last.busy_seconds, strict=True)]
     print(f"{sum(seeks):.1f} seeks per MiB; by drive, with the rebuilt one last:", *(f"{one:.1f}" for one in seeks))
-    print(f"{max(busy) * 20e12 / (1 << 20) / 86400:.1f} days for 20 TB; ms per MiB:", *(f"{1000 * one:.0f}" for one in busy))
+    print(
+        f"{max(busy) * 20e12 / (1 << 20) / 86400:.1f} days for 20 TB; ms per MiB:",
+        *(f"{1000 * one:.0f}" for one in busy),
+    )
 
 
 def main() -> None:

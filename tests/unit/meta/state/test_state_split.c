@@ -443,7 +443,7 @@ static void a_successor_repeats_the_repacking_that_follows_a_cleanup(void **stat
                                   .inline_bytes = contents};
         uint64_t stamp = cluster_propose(cluster, COMMAND(OBJECT_PUT, .put = put)).written.stamp;
         members[i] =
-            (struct pack_member){put.key, stamp, BYTES, {i * BYTES, crc32c_update(0, contents)}};
+            (struct pack_member){put.key, stamp, BYTES, {i * BYTES, crc32c_update(0, contents)}, 0};
     }
     struct pack_commit first = stage_pack(cluster, 1, COUNT * BYTES);
     first.members = members;

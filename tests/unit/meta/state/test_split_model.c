@@ -555,7 +555,8 @@ static void pack(struct model *model, unsigned key)
             members[commit.count++] = (struct pack_member){position_of(member).key,
                                                            row.stamp,
                                                            INLINE_BYTES,
-                                                           {.crc = crc_of(store, member, &row)}};
+                                                           {.crc = crc_of(store, member, &row)},
+                                                           0};
     }
     if (commit.count > 0) {
         struct cluster *cluster = &model->sides[SPLIT];

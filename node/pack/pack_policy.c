@@ -56,7 +56,8 @@ bool pack_policy_shards(const struct pack_facts *facts)
 {
     struct pack_facts resumed = *facts;
     resumed.paused = false;
-    return pack_policy_state(&resumed) == PACKING_ACTIVE && facts->voters >= SHARDING_VOTERS_MIN &&
+    return pack_policy_state(&resumed) == PACKING_ACTIVE && !facts->has_backups &&
+           facts->voters >= SHARDING_VOTERS_MIN &&
            matches_metadata(facts->data_target, &facts->metadata);
 }
 

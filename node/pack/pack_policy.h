@@ -32,6 +32,7 @@ struct pack_facts {
     struct redundancy profile; /* of new blocks */
     struct tolerance data_target;
     uint32_t voters;
+    bool has_backups; /* of the metadata */
     struct assessment metadata;
 };
 
@@ -39,7 +40,8 @@ struct pack_facts {
 enum packing_state pack_policy_state(const struct pack_facts *facts);
 
 /* Whether objects above PACK_BLOCK_BYTES_MIN should be written as blocks instead of inline, because
- * many replicas would each write them three times. They are packed all the same. */
+ * many replicas would each write them three times. They are packed all the same. Never with
+ * backups: packing frees such a block, which only the newest backup would keep. */
 bool pack_policy_shards(const struct pack_facts *facts);
 
 /* Rewriting a sparse pack takes nothing out of the metadata, so fewer states prevent it. */

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "host_health.h"
+#include "meta/backup.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
 #include "meta/range_tasks.h"
@@ -86,8 +87,10 @@ static enum err read_facts(struct io *io, struct packer *packer)
     AUTO(audit) audit = NULL;
     struct rebalance_settings rebalance = {0};
     struct meta_voters voters;
+    struct meta_holds holds = {0};
     TRY(pack_agreement_refresh(io, &packer->agreement));
     TRY(rebalance_settings_read(io, packer->meta, &rebalance));
+    TRY(meta_holds_find(io, packer->meta, META_ROOT_GROUP, &holds, &(bool){false}));
     TRY(audit_open(io, options->storage, &audit));
     meta_group_voters(options->root, &voters);
     struct metadata_parts parts = health_metadata_parts(io, options->health);
@@ -98,6 +101,7 @@ static enum err read_facts(struct io *io, struct packer *packer)
                                         .profile = storage_policy(options->storage).profile,
                                         .data_target = audit_target(audit),
                                         .voters = voters.wanted,
+                                        .has_backups = holds.enabled,
                                         .metadata = metadata_assess(&parts)};
     return OK;
 }

@@ -65,6 +65,9 @@ static void larger_objects_get_shards_only_if_those_are_cheaper_and_as_safe(void
     facts = usual();
     facts.voters = 2;
     assert_false(pack_policy_shards(&facts));
+    facts = usual();
+    facts.has_backups = true;
+    assert_false(pack_policy_shards(&facts));
 }
 
 static void packing_must_save_space(void **unused)

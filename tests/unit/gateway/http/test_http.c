@@ -394,7 +394,8 @@ static void client_connect(struct client *client, const char *address)
     setsockopt(client->fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
     int on = 1;
     setsockopt(client->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    assert_int_equal(connect(client->fd, (struct sockaddr *)&to, sizeof to), 0);
+    while (connect(client->fd, (struct sockaddr *)&to, sizeof to) != 0)
+        assert_int_equal(errno, EINTR); /* see `interrupted` */
 }
 
 static void client_open_at(struct client *client, const char *address)

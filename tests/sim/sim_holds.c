@@ -444,7 +444,7 @@ static unsigned count_stored_replicas(struct world *world)
         sim_describe_disk(world->hosts[i].machine, &disks);
     bytes_append_byte(&disks, 0);
     for (const char *at = (const char *)disks.data; (at = strstr(at, "/identity")) != NULL; at++)
-        count++;
+        count += !slice_starts_with(slice_of_text(at), SLICE_LITERAL("/identity-copy"));
     return count;
 }
 

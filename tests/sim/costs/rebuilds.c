@@ -54,7 +54,10 @@ static void use_hard_disks(struct world *world)
 static enum err empty_drive(struct io *io, struct host *host, void *index)
 {
     (void)host;
-    TRY(io_remove_tree(io, drives[*(uint32_t *)index]));
+    enum err err = ERR_NOT_EMPTY; /* the server can create a file meanwhile */
+    for (unsigned i = 0; err == ERR_NOT_EMPTY && i < 10; i++)
+        err = io_remove_tree(io, drives[*(uint32_t *)index]);
+    TRY(err);
     TRY(io_make_directory(io, drives[*(uint32_t *)index]));
     return io_sync_directory(io, "/");
 }

@@ -1,6 +1,7 @@
 /* See node_ranges.h. */
 #include "node_ranges.h"
 
+#include "base/cause.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
@@ -171,6 +172,21 @@ static enum err recover_lossless(struct io *io, struct node *node,
     return commit_splits(io, node, directory, is_down, out_count);
 }
 
+/* A slow drive takes long to open its replicas, and no later step repeats the recovery. A drive
+ * that hangs must not keep the other ranges from serving. */
+static enum err recover_once_open(struct io *io, struct node *node,
+                                  const struct meta_commits *commits, uint32_t *out_count)
+{
+    enum { PATIENCE_S = 120, PAUSE_MS = 1000 };
+    uint64_t until_ns = io_now_ns(io) + PATIENCE_S * IO_NS_PER_S;
+    enum err err = recover_lossless(io, node, commits, out_count);
+    while (err == ERR_BUSY && io_now_ns(io) < until_ns) {
+        TRY(io_sleep_ms(io, PAUSE_MS));
+        err = recover_lossless(io, node, commits, out_count);
+    }
+    return err;
+}
+
 /* Retiring a group places the hold. It stays if anything else has asked for it. */
 static enum err recover_without_hold(struct io *io, struct node *node,
                                      const struct meta_commits *commits)
@@ -180,7 +196,7 @@ static enum err recover_without_hold(struct io *io, struct node *node,
     uint32_t count = 1;
     TRY(meta_recovery_find(io, node_meta_client(node), &before));
     for (unsigned i = 0; i < ROUNDS_MAX && count > 0; i++)
-        TRY(recover_lossless(io, node, commits, &count));
+        TRY(recover_once_open(io, node, commits, &count));
     TRY(meta_recovery_find(io, node_meta_client(node), &after));
     if (before.holds || after.set_aside_count != before.set_aside_count ||
         after.set_aside_count == META_SET_ASIDE_MAX)
@@ -193,5 +209,5 @@ void node_ranges_auto_recover(struct io *io, struct node *node, const struct met
     enum err err = recover_without_hold(io, node, commits);
     if (err != OK && err != ERR_CANCELED)
         log_error("node: cannot recover the key ranges automatically: %s; see `shale admin ranges`",
-                  err_text(err));
+                  cause_of(err).text);
 }

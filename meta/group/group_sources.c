@@ -97,7 +97,7 @@ static enum err await_replicas(struct io *io, struct meta_group *root)
         TRY(group_visit_all(io, root, note_readiness, &all));
         all.are_open &= count == ranges->count;
         if ((all.are_open && all.have_replayed) || io_now_ns(io) >= until_ns)
-            return all.are_open ? OK : ERR_BUSY;
+            return all.are_open ? OK : FAIL(ERR_BUSY, "replicas are still being opened");
         TRY(io_sleep_ms(io, POLL_MS));
     }
 }

@@ -63,6 +63,21 @@ def test_half_of_the_drives_serve_reads_and_recover_automatically(new_server, tm
 
 
 @pytest.mark.full
+def test_the_automatic_recovery_waits_for_a_slow_drive(new_server, tmp_path, monkeypatch):
+    monkeypatch.setattr("helpers.server.START_SECONDS_MAX", SECONDS)
+    server = start_split(new_server(directories_of(tmp_path, 4), LARGE))
+    lose(server, 0, 1)
+    stores = [f"--trace-path={path}" for path in server.directories[3].glob("ranges/**/LOCK")]
+    assert len(stores) == 2
+    delay = ["--trace=openat", "--inject=openat:delay_enter=20s:when=1", *stores]
+    server.wrapper = ["strace", "-D", "-f", "--seccomp-bpf", "-o", tmp_path / "calls", *delay]
+    server.flags.append("--auto-recover")
+    check(server.start())
+    await_ranges(server)
+    assert "DELAYED" in (tmp_path / "calls").read_text()
+
+
+@pytest.mark.full
 def test_the_second_of_two_drives_is_recovered_in_preference_to_a_backup(new_server, tmp_path):
     server, backups = start_split(new_server(directories_of(tmp_path, 2), LARGE)), folder(tmp_path)
     server.client().delete_object(Bucket="data", Key="c/100")

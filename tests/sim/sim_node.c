@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "meta/pack.h"
 #include "meta/ranges.h"
 #include "meta/recovery.h"
 #include "node/lost_found.h"
@@ -30,6 +31,7 @@
 #include "runtime/metric_range.h"
 #include "runtime/sim_hardware.h"
 #include "runtime/sync.h"
+#include "s3/uri.h"
 #include "sim_drives.h"
 #include "sim_encryption.h"
 #include "sim_filling.h"
@@ -564,8 +566,25 @@ static void abort_uploads(struct io *io, struct world *world)
     }
 }
 
+/* Between the two sizes, it depends on the redundancy at the time of the write. */
+static bool has_a_block(struct io *io, struct world *world, const struct key_state *key)
+{
+    uint32_t bytes = key->candidates[0].bytes;
+    if (bytes <= PACK_BLOCK_BYTES_MIN || bytes > META_INLINE_BYTES_MAX)
+        return bytes > META_INLINE_BYTES_MAX;
+    struct meta_client *meta = node_meta_client(world->host.node);
+    struct bucket bucket;
+    AUTO(object) object = NULL;
+    AUTO_VALUE(bytes) name = {.max = sizeof key->name};
+    if (s3_uri_decode(&name, slice_of_text(key->name), false) != S3_OK ||
+        meta_bucket_find(io, meta, SLICE_LITERAL("bucket"), &bucket) != OK ||
+        meta_object_find(io, meta, bucket.id, bytes_slice(&name), false, &object) != OK)
+        die(world, "cannot look up an object", key->name);
+    return object->layout == LAYOUT_BLOCKS;
+}
+
 /* Copies share the blocks of what they were made from, which has the same seed. */
-static uint64_t blocks_wanted(struct world *world)
+static uint64_t blocks_wanted(struct io *io, struct world *world)
 {
     uint64_t count = 0;
     for (unsigned i = 0; i < KEYS; i++) {
@@ -577,7 +596,7 @@ static uint64_t blocks_wanted(struct world *world)
             seen = world->keys[k].candidates[0].exists &&
                    world->keys[k].candidates[0].seed == content->seed;
         if (!seen)
-            count += content->parts > 0 ? content->parts : content->bytes > META_INLINE_BYTES_MAX;
+            count += content->parts > 0 ? content->parts : has_a_block(io, world, &world->keys[i]);
     }
     return count;
 }
@@ -644,7 +663,7 @@ static void audit(struct io *io, struct world *world)
     if (storage_collect(io, node_storage(world->host.node)) != OK)
         die(world, "collection fails", "");
     (void)io_sleep_ms(io, 1000); /* rows on their way to the index */
-    drives_audit(io, &world->host, blocks_wanted(world));
+    drives_audit(io, &world->host, blocks_wanted(io, world));
     if (world->disk_bytes == 0) /* a small disk may lack the space */
         audit_purge(io, world);
 }

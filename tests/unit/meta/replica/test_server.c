@@ -1083,6 +1083,9 @@ static bool first_start_survives(uint64_t seed, bool kill, const char *directory
             sim_power_cut(single->machine);
         kv_memory_crash(single->stores, draw_from_sim, sim);
         sim_power_on(single->machine);
+        /* Writing the second copy would sync the name of the first, too. */
+        sim_set_fault(single->machine,
+                      &(struct sim_fault){.prefix = "/meta/identity-copy", .full = true});
         first.events = UINT64_MAX;
     }
     assert_true(first.written);
@@ -1099,6 +1102,11 @@ static void a_first_start_may_end_at_any_event(void **state)
         uint64_t events = 1;
         while (!first_start_survives(seed, seed / 2 % 2 == 0, directories[seed % 2], events))
             events += 1 + events / 40;
+    }
+    /* A power cut loses an unsynced name only by chance, and few events leave one. */
+    for (uint64_t seed = 4; seed < 12; seed++) {
+        for (uint64_t events = 1; !first_start_survives(seed, true, "/meta", events);)
+            events++;
     }
 }
 

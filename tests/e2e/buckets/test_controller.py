@@ -183,7 +183,11 @@ def test_changes_take_effect_and_the_role_has_no_unused_right(site, shale):
         site.access("shop", "InvalidSpec", prefix=crafted)
         assert site.is_revoked(secret)
         secret = site.access("shop")
+    orphan = site.api.get("secrets", "shop", "app")
+    owners = orphan["metadata"].pop("ownerReferences")
+    site.api.put("secrets", "shop", "app", orphan)
     site.api.run_pass()
+    assert site.api.get("secrets", "shop", "app")["metadata"]["ownerReferences"] == owners
     assert set(site.api.requests) == site.api.permissions
 
 

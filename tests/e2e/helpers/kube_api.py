@@ -158,6 +158,11 @@ class KubeApi(http.server.ThreadingHTTPServer):
             return 200, stored
         if body["metadata"]["resourceVersion"] != stored["metadata"]["resourceVersion"]:
             return 409, {}
+        # OpenShift enables this rule, the admission plugin OwnerReferencesPermissionEnforcement.
+        if key[0] == "secrets" and body["metadata"].get("ownerReferences") != stored["metadata"].get("ownerReferences"):
+            self.requests.append(("", "secrets", "delete"))
+            if self.requests[-1] not in self.permissions:
+                return 403, {"message": "changing the owner needs the right to delete"}
         return 200, self.store(key, body if key[0] == "secrets" else stored | {"status": body["status"]})
 
     # --- what kubectl would do ---

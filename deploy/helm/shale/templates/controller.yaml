@@ -44,8 +44,9 @@ rules:
   - {apiGroups: [shale.internal], resources: [buckets, bucketaccesses], verbs: [list, watch]}
   - {apiGroups: [shale.internal], resources: [buckets/status, bucketaccesses/status], verbs: [update]}
   - {apiGroups: [""], resources: [namespaces], verbs: [get, list, watch]}
-  {{- /* RBAC cannot limit these to the Secrets that the controller has created. */}}
-  {{- $secrets := `{apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update]}` }}
+  {{- /* RBAC cannot limit these to the Secrets that the controller has created. It deletes none, but
+  OpenShift requires that right to change the owner of a restored Secret. */}}
+  {{- $secrets := `{apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update, delete]}` }}
   {{- if not $controller.namespaces }}
   - {{ $secrets }}
   {{- end }}

@@ -140,6 +140,7 @@ def refusal(values):
         {"root.user": "ab"},
         {"fullnameOverride": "s" * 41},
         {"image.digest": "0" * 64},
+        {"image.tag": "0.15.0+build"},
         {"affinity.nodeAfinity.a": "b"},
     ],
 )
@@ -182,6 +183,31 @@ def test_pods_are_told_their_zone_and_rack():
     assert location(**{"settings.SHALE_ZONE": "east"}) == [node, ("SHALE_ZONE", "east")]
     assert location(**{"settings.SHALE_RACK": "one"}) == [zone, ("SHALE_RACK", "one")]
     assert "cannot use both" in refusal(SECRETS | {"nodeAsRack": "true", "settings.SHALE_RACK": "one"})
+    assert "cannot use both" in refusal(SECRETS | {"nodeAsRack": "true", "extraEnv[0].name": "SHALE_RACK"})
+
+
+def test_a_given_variable_replaces_a_default_of_the_chart(tmp_path):
+    given = dict.fromkeys(("SHALE_ZONE", "SHALE_RACK", "SHALE_ADMIN_HOST", "SHALE_WAIT_IF_REMOVED"), "given")
+    roles = {"gateways": {"enabled": True}, "meta": {"enabled": True}}
+    for values in ({"settings": given}, {"extraEnv": [{"name": name, "value": "given"} for name in given]}):
+        objects = from_file(tmp_path, roles | values)
+        assert all(given.items() <= variables_of(objects, name).items() for name in pods_of(objects))
+        own_hosts = variables_of(make(3, **APART), "shale-gateway")["SHALE_ADMIN_HOST"]
+        assert f"--admin-host={own_hosts}" in container_of(objects, "shale-gateway")["args"]
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ({"extraEnv[0].name": "POD_NAME"}, "POD_NAME in settings or extraEnv: the chart sets"),
+        ({"extraEnv[0].name": "SHALE_ROOT_USER"}, "SHALE_ROOT_USER in settings or extraEnv: the chart sets"),
+        (APART | {"gateways.settings.SHALE_ADDRESS": ":80"}, "SHALE_ADDRESS in settings or extraEnv: the chart sets"),
+        ({"extraEnv[0].name": "SHALE_ZONE", "settings.SHALE_ZONE": "a"}, "SHALE_ZONE twice: .* in settings"),
+        ({"extraEnv[0].name": "TZ", "extraEnv[1].name": "TZ"}, "TZ twice: .* repeated"),
+    ],
+)
+def test_no_variable_is_listed_twice(values, message):
+    assert re.search(message, refusal({"existingSecret": "own"} | values))
 
 
 def test_two_sources_of_the_cluster_secret_are_refused():
@@ -606,9 +632,37 @@ def test_a_pod_that_was_added_by_hand_is_dropped_once_removed_and_its_volume_is_
             upgrade(replicas=4)
 
 
-def test_enabling_autoscaling_keeps_the_running_gateways(api):
-    run_scaled(api, make(3, **GATEWAYS), "shale-gateway", 6)
-    assert of_kind(upgrade(**AUTOSCALED), "Deployment")[0]["spec"]["replicas"] == 6
+HELM_FIELDS = {"f:metadata": {"f:labels": {"f:helm.sh/chart": {}}}}
+NUMBER_FIELD = {"f:spec": {"f:replicas": {}}}
+APPLIED = {"manager": "helm", "operation": "Apply", "fieldsV1": HELM_FIELDS}
+APPLIED_NUMBER = APPLIED | {"fieldsV1": HELM_FIELDS | NUMBER_FIELD}
+PATCHED = APPLIED | {"operation": "Update"}
+SCALED = {"manager": "kube-controller-manager", "operation": "Update", "fieldsV1": NUMBER_FIELD}
+
+
+@pytest.mark.parametrize(
+    ("before", "managers", "after", "number", "limits"),
+    [
+        pytest.param(GATEWAYS, [APPLIED_NUMBER], AUTOSCALED, 6, [2, 10], id="on: dropping would reset it"),
+        pytest.param(GATEWAYS, [PATCHED, SCALED], AUTOSCALED, 6, [2, 10], id="on, client-side: likewise"),
+        pytest.param(GATEWAYS, [APPLIED_NUMBER, SCALED], AUTOSCALED, None, [2, 10], id="handed over"),
+        pytest.param(AUTOSCALED, [APPLIED], AUTOSCALED, None, [2, 10], id="never scaled"),
+        pytest.param(AUTOSCALED, [PATCHED, SCALED], AUTOSCALED, None, [2, 10], id="client-side"),
+        pytest.param(AUTOSCALED, [APPLIED, SCALED], GATEWAYS, None, [2, 2], id="off: a number would conflict"),
+        pytest.param(AUTOSCALED, [PATCHED, SCALED], GATEWAYS, None, [2, 2], id="off: a rollback would drop it"),
+        pytest.param(GATEWAYS, [APPLIED, SCALED], GATEWAYS, 2, [], id="scaled by hand"),
+    ],
+)
+def test_a_manifest_holds_the_number_of_gateways_only_where_it_must(api, before, managers, after, number, limits):
+    running = make(3, **before)
+    named(running, "Deployment", "shale-gateway")["metadata"]["managedFields"] = managers
+    run_scaled(api, running, "shale-gateway", 6)
+    for scaler in of_kind(running, "HorizontalPodAutoscaler"):
+        api.put(scaler)
+    objects = upgrade(**after)
+    assert named(objects, "Deployment", "shale-gateway")["spec"].get("replicas") == number
+    scalers = of_kind(objects, "HorizontalPodAutoscaler")
+    assert [one["spec"][limit] for one in scalers for limit in ("minReplicas", "maxReplicas")] == limits
 
 
 def test_a_key_that_the_provisioning_secret_lacks_is_refused(api):
@@ -933,6 +987,25 @@ def test_common_labels_and_annotations_reach_everything_but_immutable_fields():
         assert one["metadata"]["annotations"] == {"a": "b"} | before["metadata"].get("annotations", {})
     assert {pod["metadata"]["labels"]["team"] for pod in pods_of(objects).values()} == {"own"}
     assert immutable(objects) == immutable(plain)
+
+
+@pytest.mark.parametrize(
+    ("version", "label", "tag"),
+    [
+        ("1.2.3+0123456789ab", "1.2.3", "1.2.3_0123456789ab"),
+        (f"1.2.3-{'a' * 50}.{'b' * 5}.c", f"1.2.3-{'a' * 50}.{'b' * 5}", f"1.2.3-{'a' * 50}.{'b' * 5}.c"),
+    ],
+    ids=["digest", "long"],
+)
+def test_any_version_makes_valid_labels_and_tags(tmp_path, version, label, tag):
+    call(HELM, "package", CHART, "--version", version, "--app-version", version, "--destination", tmp_path)
+    text = call(HELM, "template", "shale", *tmp_path.glob("*.tgz"), *settings(SECRETS | EVERYTHING))
+    objects = [one for one in yaml.safe_load_all(text) if one]
+    for one in [*objects, *pods_of(objects).values()]:
+        labels = one["metadata"]["labels"]
+        assert all(re.fullmatch(r"[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?", value) for value in labels.values())
+        assert labels["app.kubernetes.io/version"] == label and f"shale-{label}".startswith(labels["helm.sh/chart"])
+    assert container_of(objects, "shale")["image"] == f"shale:{tag}"
 
 
 def test_the_released_chart_has_the_same_names_and_immutable_fields(tmp_path):

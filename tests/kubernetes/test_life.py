@@ -381,6 +381,99 @@ def test_gateways_are_added_scaled_killed_and_rolled_under_clients(volumes):
         client.check(service)
 
 
+AUTOSCALED = {"gateways.enabled": "true", "gateways.autoscaling.enabled": "true"}
+
+
+def change(values, chart=CHART):
+    return call(HELM, "upgrade", "shale", chart, "--reuse-values", *settings(values))
+
+
+def scale_gateways(count):
+    """Through the same subresource as the autoscaler, which without metrics only enforces its limits."""
+    call(KUBECTL, "scale", "deployment/shale-gateway", f"--replicas={count}")
+
+
+def wanted_gateways():
+    return get("deployment/shale-gateway")["spec"]["replicas"]
+
+
+def test_a_release_with_autoscaled_gateways_is_upgraded_and_rolled_back_under_a_client(volumes, tmp_path):
+    """From the released chart to this one, with a version as Flux gives it, and back. See RELEASED_IMAGE_TAG above."""
+
+    def settles(count, image_tag, mark):
+        assert wanted_gateways() == count
+        assert eventually(lambda: is_whole(3) and has_gateways(count), 300, 2)
+        pods = get("pods", "-l", "app.kubernetes.io/instance=shale")["items"]
+        assert {pod["spec"]["containers"][0]["image"].rpartition(":")[2] for pod in pods} == {image_tag}
+        assert {pod["metadata"]["annotations"].get("mark") for pod in pods} == {mark}
+
+    assert call(HELM, "version", "--short").startswith("v4.")
+    volumes("shale", "shale-test")
+    released, released_tag = tmp_path / "released.tgz", os.environ.get("RELEASED_IMAGE_TAG", "latest")
+    call("git", "-C", ROOT, "archive", "-o", released, "d715903:deploy/helm")
+    call(HELM, "package", CHART, "--version", "1.0.0+0123456789ab", "--destination", tmp_path)
+    (chart,) = tmp_path.glob("shale-*.tgz")
+    values = AUTOSCALED | {"gateways.autoscaling.minReplicas": 1, "image.tag": released_tag}
+    call(HELM, "install", "shale", released, *values_of(3, **values))
+    change({}, released)  # revision 2, in which that chart records the number
+    scale_gateways(2)
+    settles(2, released_tag, None)
+    with default_client():
+        change(IMAGE | {"holdUpgrade": "true"}, chart)
+        settles(2, "latest", None)
+        change({"podAnnotations.mark": "bad"}, chart)
+        settles(2, "latest", "bad")
+        scale_gateways(3)
+        call(HELM, "rollback", "shale")
+        settles(3, "latest", None)
+        call(HELM, "rollback", "shale", 2, "--force-conflicts")
+        settles(1, released_tag, None)
+
+
+UNSCHEDULED = {"nodeSelector.absent": "label", "extraEnv[0].name": "SHALE_ZONE", "extraEnv[0].value": "east"}
+
+
+def test_autoscaling_is_turned_on_and_off(volumes):
+    volumes("shale", "shale-test")
+    deploy(1, **UNSCHEDULED, **{"gateways.enabled": "true", "gateways.replicas": 4})
+    assert "needs --force-conflicts" in change(AUTOSCALED)
+    assert wanted_gateways() == 4
+    scale_gateways(6)
+    assert "--force-conflicts" not in change({})
+    assert wanted_gateways() == 6
+
+    for count in (3, 5):
+        notes = change({"gateways.autoscaling.enabled": "false", "gateways.replicas": count})
+        assert eventually(lambda count=count: wanted_gateways() == count, 60, 2)
+    call(HELM, "rollback", "shale", 3)
+    assert wanted_gateways() == 5 and get("hpa/shale-gateway")["spec"]["maxReplicas"] == 10
+
+    call(HELM, "rollback", "shale")
+    run_remedy(notes.partition("Autoscaling is off")[2])
+    call(HELM, "upgrade", "shale", CHART, "--reuse-values", "--set=gateways.replicas=3", "--force-conflicts")
+    assert wanted_gateways() == 3 and not get("hpa")["items"]
+    change({"gateways.replicas": 2})
+    assert wanted_gateways() == 2
+
+
+@pytest.mark.parametrize("server_side", ["true", "false"])
+def test_a_rollback_keeps_the_autoscalers_number(volumes, server_side):
+    """Helm 4 goes on applying a release on the client if Helm 3 has installed it."""
+    volumes("shale", "shale-test")
+    call(HELM, "install", "shale", CHART, f"--server-side={server_side}", *values_of(1, **UNSCHEDULED, **AUTOSCALED))
+    for count in (3, 6):
+        scale_gateways(count)
+        change({"podAnnotations.mark": count})
+        assert wanted_gateways() == count
+    for revision in (2, 1):
+        call(HELM, "rollback", "shale", revision)
+        assert wanted_gateways() == 6
+    change({"gateways.autoscaling.enabled": "false", "gateways.replicas": 4})
+    assert eventually(lambda: wanted_gateways() == 4, 60, 2)
+    call(HELM, "rollback", "shale")
+    assert wanted_gateways() == 4 and get("hpa/shale-gateway")["spec"]["maxReplicas"] == 10
+
+
 def test_roles_apart_serve_through_the_loss_of_a_pod_of_each(volumes):
     volumes("shale", "shale-test")
     apart = {"gateways.enabled": "true", "meta.enabled": "true"}

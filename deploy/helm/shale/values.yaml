@@ -272,7 +272,7 @@ grafanaDashboard:
 # Shards and voters are spread over zones and racks. A pod's zone is its label
 # topology.kubernetes.io/zone, which Kubernetes 1.35 and later copy from the node.
 # Treat each node as a rack, so that Shale spreads data over nodes and warns if it cannot. Node names
-# must not exceed 63 characters. auto: unless antiAffinity is hard or settings has SHALE_RACK.
+# must not exceed 63 characters. auto: unless antiAffinity is hard or you set SHALE_RACK.
 nodeAsRack: auto
 
 # Added to the restricted defaults. Any runAsUser works, and is also the default of runAsGroup and
@@ -284,7 +284,7 @@ priorityClassName: ""
 
 # For the pods that run Shale's roles, as in a pod's spec.
 serviceAccountName: "" # its token is not mounted
-extraEnv: []
+extraEnv: [] # see docs/reference/helm-values.md for variables that the chart sets too
 extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -92,11 +92,19 @@ app.kubernetes.io/name: {{ .Chart.Name }}{{ with .component }}-{{ . }}{{ end }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
+{{/*
+A version as the value of a label. Build metadata, such as the +DIGEST that Flux appends, is left
+out: a label cannot have a plus sign, and every new digest would restart the pods.
+*/}}
+{{- define "shale.versionLabel" -}}
+{{- regexReplaceAll "[^-_.A-Za-z0-9]" (splitList "+" . | first) "_" | trunc 63 | trimAll "-_." -}}
+{{- end -}}
+
 {{- define "shale.ownLabels" -}}
 {{ include "shale.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "shale.versionLabel" .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
+helm.sh/chart: {{ include "shale.versionLabel" (printf "%s-%s" .Chart.Name .Chart.Version) }}
 {{- end -}}
 
 {{/* An object's labels. It takes a list: the context, and labels that are added to commonLabels. */}}
@@ -165,7 +173,8 @@ the pods that store the data, whose rules about pods could leave them no node.
 
 {{- define "shale.image" -}}
 {{- $image := .Values.image }}
-{{- $tag := $image.tag | default (empty $image.digest | ternary .Chart.AppVersion "") }}
+{{- /* A tag cannot have a plus sign either. Helm writes an underscore for it in registries. */}}
+{{- $tag := $image.tag | default (empty $image.digest | ternary (replace "+" "_" .Chart.AppVersion) "") }}
 {{- $image.repository }}{{ with $tag }}:{{ . }}{{ end }}{{ with $image.digest }}@{{ . }}{{ end }}
 {{- end -}}
 

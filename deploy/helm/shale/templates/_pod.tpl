@@ -1,8 +1,25 @@
-{{/* The pod template of a component (see _helpers.tpl). Each role gets only the settings it uses. */}}
+{{/*
+The pod template of a component (see _helpers.tpl). Server-side apply refuses a variable that is
+listed twice, so the result is checked, whichever variables the values have added.
+*/}}
 {{- define "shale.pod" -}}
+{{- $pod := include "shale.uncheckedPod" . }}
+{{- $names := list }}
+{{- range dig "spec" "containers" (list dict) (fromYaml $pod) | first | dig "env" list }}
+{{- if has .name $names }}
+{{- fail (printf "cannot use %s in settings or extraEnv: the chart sets that variable; remove it, and see values.yaml for a value that controls it" .name) }}
+{{- end }}
+{{- $names = append $names .name }}
+{{- end }}
+{{- $pod }}
+{{- end -}}
+
+{{/* Each role gets only the settings it uses. */}}
+{{- define "shale.uncheckedPod" -}}
 {{- $name := include "shale.name" . }}
 {{- $domain := include "shale.domain" . }}
 {{- $service := include "shale.headless" . }}
+{{- $adminHosts := list $service (print $service "." .Release.Namespace) $domain (include "shale.adminHost" .) | join "," }}
 {{- $command := include "shale.command" . }}
 {{- $servesClients := has $command (list "server" "gateway") }}
 {{- $isMember := ne $command "gateway" }}
@@ -36,17 +53,21 @@
 {{- $claim := and (not .component) .Values.drives.existingClaim }}
 {{- $hasVolumes := or $claim $provision.content $encryption.keySecretName $vault.address $tls $admin.tlsSecretName $identity .Values.extraVolumes }}
 {{- $stopWait := ternary (dig "waitSeconds" 86400 (.Values.safeStop | default dict)) 0 $isMember | int }}
-{{- /* A variable that is given directly would override these values, or be overridden by them. */}}
 {{- $variables := keys $settings }}
 {{- range .Values.extraEnv }}
+{{- if has .name $variables }}
+{{- fail (printf "cannot use %s twice: it is in extraEnv and %s; remove one of them" .name (hasKey $settings .name | ternary "in settings" "repeated there")) }}
+{{- end }}
 {{- $variables = append $variables .name }}
 {{- end }}
+{{- /* A variable that is given directly would override these values, or be overridden by them. */}}
 {{- range list
   (list "SHALE_ROOT_USER" "root.user" (.Values.root).user)
   (list "SHALE_ROOT_PASSWORD" "root.password" (.Values.root).password)
   (list "SHALE_CLUSTER_SECRET" "clusterSecret" .Values.clusterSecret)
   (list "SHALE_METRICS_TOKEN" "the token of admin.metricsSecretName or serviceMonitor" $metricsSecret)
   (list "SHALE_HOLD_UPGRADE" "holdUpgrade" (and $isMember .Values.holdUpgrade))
+  (list "SHALE_RACK" "nodeAsRack" (and $isMember (eq (toString .Values.nodeAsRack) "true")))
   (list "SHALE_FAST_DRIVE" "fastDrives.count" $fastDrives)
   (list "SHALE_TLS_CERT" "tls.secretName" $tls)
   (list "SHALE_ADMIN_TLS_CERT" "admin.tlsSecretName" $admin.tlsSecretName)
@@ -136,6 +157,10 @@ spec:
         - --tls-cert=/tls/tls.crt
         - --tls-key=/tls/tls.key
         {{- end }}
+        {{- /* The flag adds to a given variable. Prometheus and the controller need these names. */}}
+        {{- if has "SHALE_ADMIN_HOST" $variables }}
+        - --admin-host={{ $adminHosts }}
+        {{- end }}
         {{- if $admin.requireCredentials }}
         - --admin-require-credentials
         {{- end }}
@@ -161,16 +186,13 @@ spec:
         - name: SHALE_HOLD_UPGRADE
           value: "1"
         {{- end }}
-        {{- if not (hasKey $settings "SHALE_ZONE") }}
+        {{- if not (has "SHALE_ZONE" $variables) }}
         - name: SHALE_ZONE
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
         {{- end }}
         {{- $mayShareNode := ne .Values.antiAffinity "hard" }}
-        {{- $autoRack := and $mayShareNode (not (hasKey $settings "SHALE_RACK")) }}
+        {{- $autoRack := and $mayShareNode (not (has "SHALE_RACK" $variables)) }}
         {{- if eq (toString .Values.nodeAsRack) "auto" | ternary $autoRack .Values.nodeAsRack }}
-        {{- if hasKey $settings "SHALE_RACK" }}
-        {{- fail "cannot use both nodeAsRack and settings.SHALE_RACK; remove one of them" }}
-        {{- end }}
         - name: SHALE_RACK
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         {{- end }}
@@ -181,8 +203,10 @@ spec:
         {{- end }}
         - name: SHALE_ADMIN_ADDRESS
           value: ":9001"
+        {{- if not (has "SHALE_ADMIN_HOST" $variables) }}
         - name: SHALE_ADMIN_HOST
-          value: {{ $service }},{{ $service }}.{{ .Release.Namespace }},{{ $domain }},{{ include "shale.adminHost" . }}
+          value: {{ $adminHosts }}
+        {{- end }}
         - name: SHALE_ROOT_USER
           valueFrom: {secretKeyRef: {name: {{ include "shale.secret" . | quote }}, key: root-user}}
         - name: SHALE_ROOT_PASSWORD

@@ -68,3 +68,41 @@ list, and pods that it drops remain members. */}}
 {{- slice $removed (max 0 (sub (len $removed) 3072)) | join "," }}
 {{- end }}
 {{- end -}}
+
+{{/*
+How the number of gateways is set: `replicas` for the Deployment, and `hasAutoscaler`. Either can be absent.
+
+A manifest should hold no number while an autoscaler runs. A rollback applies the manifest again, and
+the old number then replaces the autoscaler's, or with server-side apply conflicts with it. However,
+Kubernetes resets a number that a manifest drops to 1, unless it is applied on the server and another
+field manager owns it too. Therefore:
+
+- When autoscaling is turned on, manifests repeat the current number until the autoscaler owns it.
+- When it is turned off after that, the autoscaler stays, with gateways.replicas as both of its limits.
+  A number would conflict with the autoscaler's, or be dropped by a rollback.
+*/}}
+{{- define "shale.gatewayScaling" -}}
+{{- $name := include "shale.workload" . }}
+{{- $running := lookup "apps/v1" "Deployment" .Release.Namespace $name }}
+{{- $isServerSide := false }}
+{{- $hasOtherOwner := false }}
+{{- range dig "metadata" "managedFields" list $running }}
+{{- /* Helm is known by its label, because programs that embed it, such as Flux, have other names. */}}
+{{- if dig "fieldsV1" "f:metadata" "f:labels" dict . | keys | has "f:helm.sh/chart" }}
+{{- $isServerSide = or $isServerSide (eq .operation "Apply") }}
+{{- else if dig "fieldsV1" "f:spec" dict . | keys | has "f:replicas" }}
+{{- $hasOtherOwner = true }}
+{{- end }}
+{{- end }}
+{{- $isHandedOver := or (and $isServerSide $hasOtherOwner) (dig "metadata" "annotations" "shale/scaled-by" "" $running) }}
+{{- if dig "autoscaling" "enabled" false .Values.gateways }}
+hasAutoscaler: true
+{{- if and $running (not $isHandedOver) }}
+replicas: {{ int $running.spec.replicas }}
+{{- end }}
+{{- else if and $isHandedOver (lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace $name | dig "metadata" "labels" "helm.sh/chart" "") }}
+hasAutoscaler: true
+{{- else }}
+replicas: {{ include "shale.replicas" . }}
+{{- end }}
+{{- end -}}

@@ -2,21 +2,19 @@
 {{- with set (omit . "component") "component" "gateway" }}
 {{- $name := include "shale.workload" . }}
 {{- $autoscaling := .Values.gateways.autoscaling | default dict }}
+{{- $scaling := include "shale.gatewayScaling" . | fromYaml }}
+{{- $hasNumber := hasKey $scaling "replicas" }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}
   labels:
     {{- include "shale.labels" . | nindent 4 }}
-  {{- include "shale.annotations" (list $) }}
+  {{- /* This tells the next upgrade that it has no number to drop. */}}
+  {{- include "shale.annotations" (list $ (ternary dict (dict "shale/scaled-by" "autoscaler") $hasNumber)) }}
 spec:
-  {{- if not $autoscaling.enabled }}
-  replicas: {{ include "shale.replicas" . }}
-  {{- else }}
-  {{- /* Repeat the autoscaler's decision: Kubernetes resets a field that an upgrade drops to 1. */}}
-  {{- with lookup "apps/v1" "Deployment" .Release.Namespace $name }}
-  replicas: {{ int .spec.replicas }}
-  {{- end }}
+  {{- if $hasNumber }}
+  replicas: {{ int $scaling.replicas }}
   {{- end }}
   strategy:
     type: RollingUpdate
@@ -26,15 +24,19 @@ spec:
       {{- include "shale.selector" . | nindent 6 }}
   template:
     {{- include "shale.pod" . | nindent 4 }}
+{{- if $scaling.hasAutoscaler }}
+{{- $min := include "shale.replicas" . | int }}
+{{- $max := $min }}
 {{- if $autoscaling.enabled }}
-{{- $min := $autoscaling.minReplicas | default 2 | int }}
-{{- $max := $autoscaling.maxReplicas | default 10 | int }}
+{{- $min = $autoscaling.minReplicas | default 2 | int }}
+{{- $max = $autoscaling.maxReplicas | default 10 | int }}
 {{- if gt $min $max }}
 {{- fail (printf "cannot autoscale gateways: minReplicas (%d) exceeds maxReplicas (%d)" $min $max) }}
 {{- end }}
 {{- $resources := .Values.gateways.resources | default .Values.resources | default dict }}
 {{- if not (or ($resources.requests | default dict).cpu ($resources.limits | default dict).cpu) }}
 {{- fail "cannot autoscale gateways without a processor request; set gateways.resources.requests.cpu" }}
+{{- end }}
 {{- end }}
 ---
 apiVersion: autoscaling/v2

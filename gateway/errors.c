@@ -90,7 +90,7 @@ void error_answer(struct io *io, struct context *context, enum s3_error error)
         return;
     }
     if (error == S3_NOT_MODIFIED) {
-        (void)exchange_begin(io, exchange, 304, context->not_modified_bytes); /* or it left */
+        (void)exchange_respond(io, exchange, 304, slice_of(NULL, 0)); /* or it left */
         return;
     }
     if (error != S3_INVALID_RANGE) {

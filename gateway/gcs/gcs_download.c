@@ -31,10 +31,8 @@ static enum s3_error check_conditions(const struct reading *reading, const struc
     enum s3_error error = gcs_preconditions_check(&reading->preconditions, object);
     if (error == S3_OK)
         error = read_conditions_check(&conditions, &target, &call->context->failure);
-    if (error == S3_NOT_MODIFIED) {
+    if (error == S3_NOT_MODIFIED)
         context_etag_header(call->context, &object->etag);
-        call->context->not_modified_bytes = object->bytes;
-    }
     return error;
 }
 

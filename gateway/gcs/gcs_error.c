@@ -75,7 +75,7 @@ void gcs_error_respond(struct io *io, struct gcs_call *call, enum s3_error error
         return;
     }
     if (error == S3_NOT_MODIFIED) {
-        (void)exchange_begin(io, exchange, 304, call->context->not_modified_bytes); /* or it left */
+        (void)exchange_respond(io, exchange, 304, slice_of(NULL, 0)); /* or it left */
         return;
     }
     if (error != S3_INVALID_RANGE) /* which has a Content-Range */

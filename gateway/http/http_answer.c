@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "http_guard.h"
+#include "http_version.h"
 #include "s3/date.h"
 #include "s3/name.h"
 #include "s3/xml.h"
@@ -20,6 +21,8 @@ enum {
     STREAM_BLOCK_BYTES_MAX = 512 << 10,
     SHARED_BLOCK_BYTES_MAX = 128 << 10, /* if connections share the processor's cache */
     REQUEST_ID_TEXT_BYTES = 17,
+    /* MHD_RF_HEAD_ONLY_RESPONSE of version 1, which can be loaded after a build with 0.9. */
+    HEAD_ONLY_RESPONSE = 1 << 4,
 };
 #define STATUS_LINE_START "HTTP/1.1 "
 
@@ -39,6 +42,20 @@ static bool is_framing_header(struct slice name)
     return slice_equal_nocase(name, SLICE_LITERAL("content-length")) ||
            slice_equal_nocase(name, SLICE_LITERAL("transfer-encoding")) ||
            slice_equal_nocase(name, SLICE_LITERAL("connection"));
+}
+
+/* RFC 9110 §8.6 allows a 304 the length of the object, but AWS's SDK for Rust then expects that
+ * many bytes, and caches take a length of 0 for the object's. */
+static bool has_length(const struct exchange *exchange)
+{
+    return exchange->status != 204 && exchange->status != 304 &&
+           exchange->content_bytes != EXCHANGE_LENGTH_UNKNOWN;
+}
+
+/* Whether the library must be kept from framing the response. It knows that of a 204 by itself. */
+static bool is_unframed(const struct exchange *exchange)
+{
+    return !exchange_has_content(exchange) && !has_length(exchange) && exchange->status != 204;
 }
 
 /* False: the header cannot be added. */
@@ -109,6 +126,22 @@ static size_t stream_block_bytes(const struct request *request)
     return bytes < STREAM_BLOCK_BYTES_MIN ? STREAM_BLOCK_BYTES_MIN : bytes;
 }
 
+/* Version 0.9 sends either a length, or a last chunk even where no body is allowed. It omits both
+ * only in the manner of HTTP/1.0, which ends the connection. */
+static struct MHD_Response *create_unframed_response(struct request *request)
+{
+    bool is_old = http_library_is_lenient();
+    assert(!is_old || request->exchange.close);
+    struct MHD_Response *response = MHD_create_response_from_callback(is_old ? MHD_SIZE_UNKNOWN : 0,
+                                                                      1, on_content, request, NULL);
+    enum MHD_ResponseFlags flags =
+        is_old ? MHD_RF_HTTP_1_0_COMPATIBLE_STRICT : (enum MHD_ResponseFlags)HEAD_ONLY_RESPONSE;
+    if (response == NULL || MHD_set_response_options(response, flags, MHD_RO_END) == MHD_YES)
+        return response;
+    MHD_destroy_response(response);
+    return NULL;
+}
+
 /* The response is streamed if its first piece is in `sending`; otherwise `body` is all of it. */
 static enum err create_response(struct request *request, struct slice body)
 {
@@ -119,7 +152,9 @@ static enum err create_response(struct request *request, struct slice body)
     if (request->sending.bytes > 0 && exchange->content_bytes > HTTP_QUEUE_BYTES &&
         exchange->content_bytes != EXCHANGE_LENGTH_UNKNOWN && !exchange->close)
         http_socket_lengthen_queue(request->connection);
-    if (!exchange_has_content(exchange)) /* only the length is used */
+    if (is_unframed(exchange))
+        request->response = create_unframed_response(request);
+    else if (!exchange_has_content(exchange)) /* only the length is used */
         request->response = MHD_create_response_from_callback(exchange->content_bytes, 1,
                                                               on_content, request, NULL);
     else if (request->sending.bytes > 0)
@@ -181,8 +216,7 @@ static void format_head(const struct request *request, struct bytes *out)
     out->max = EXCHANGE_HEADER_BYTES_MAX + OWN_HEADERS_BYTES_MAX + REFUSAL_BYTES_MAX;
     bytes_append_format(out, STATUS_LINE_START "%u %s\r\nDate: %s\r\n", exchange->status,
                         MHD_get_reason_phrase_for(exchange->status), date);
-    /* RFC 9110 §8.6. Without a length, closing the connection ends the body. */
-    if (exchange->status != 204 && exchange->content_bytes != EXCHANGE_LENGTH_UNKNOWN)
+    if (has_length(exchange)) /* otherwise, closing the connection ends the body */
         bytes_append_format(out, "Content-Length: %" PRIu64 "\r\n", exchange->content_bytes);
     (void)each_header(exchange, add_to_text, out); /* always true */
     bytes_append_text(out, "\r\n");
@@ -257,8 +291,9 @@ static enum err respond(struct io *io, struct request *request, struct slice bod
 enum err http_send_response(struct io *io, struct request *request, struct slice body,
                             bool streamed)
 {
-    request->exchange.close |=
-        request->connection->reactor->stopping || http_guard_must_close(request);
+    request->exchange.close |= request->connection->reactor->stopping ||
+                               http_guard_must_close(request) ||
+                               (is_unframed(&request->exchange) && http_library_is_lenient());
     count_response(request);
     enum err err = respond(io, request, body, streamed);
     request->send_failed = err != OK;

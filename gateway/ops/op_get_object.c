@@ -157,8 +157,8 @@ static enum s3_error select_bytes(struct io *io, struct context *context,
     return s3_error_from(err, "part lookup");
 }
 
-/* The head of a 304: what a 200 to the same request would say to a cache, its length included (RFC
- * 9110 §8.6, §15.4.5). Caches put that length on the copy they have. */
+/* The head of a 304: what a 200 to the same request would say to a cache (RFC 9110 §15.4.5). A part
+ * that does not exist is an error whatever the conditions (§13.2.1). */
 static enum s3_error not_modified(struct io *io, struct context *context,
                                   const struct object *object, bool *out_stale)
 {
@@ -167,7 +167,6 @@ static enum s3_error not_modified(struct io *io, struct context *context,
         TRY(select_bytes(io, context, object, out_stale, &selection));
     validator_headers(context, object);
     TRY(attributes_to_not_modified(context, object->attributes));
-    context->not_modified_bytes = selection.range.bytes;
     return S3_NOT_MODIFIED;
 }
 

@@ -159,7 +159,6 @@ struct context {
     /* Staged blocks of writers that were not committed; given up after the answer. */
     uint64_t abandoned_intents[CONTEXT_INTENTS_MAX];
     uint32_t abandoned_intent_count;
-    uint64_t not_modified_bytes; /* with S3_NOT_MODIFIED: the length that a 200 would have */
 };
 
 /* Zero the members that belong to one S3 request, without releasing them. */

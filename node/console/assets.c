@@ -94,7 +94,7 @@ static void serve_file(struct io *io, struct exchange *exchange, const struct em
     exchange_header_text(exchange, "Cross-Origin-Opener-Policy", "same-origin");
     exchange_header_text(exchange, "Cross-Origin-Resource-Policy", "same-origin");
     if (known.bytes > 0 && memmem(known.data, known.bytes, etag, strlen(etag)) != NULL) {
-        (void)exchange_begin(io, exchange, 304, content.bytes); /* the client may have left */
+        (void)exchange_respond(io, exchange, 304, slice_of(NULL, 0)); /* the client may have left */
         return;
     }
     exchange_header_text(exchange, "Content-Type", type_of(file->name));

@@ -590,7 +590,7 @@ def test_conditions_of_reads(server, bucket, case):
         assert answer.status == status, answer
         if status == 304:
             assert (answer.body, answer.headers["ETag"], answer.headers["Cache-Control"]) == (b"", etag, "max-age=9")
-            assert answer.headers["Content-Length"] == "4"
+            assert (answer.headers["Content-Length"], answer.headers["Transfer-Encoding"]) == (None, None)
         if (method, status) == ("GET", 412):
             assert (answer.code, bool(answer.text("Condition"))) == ("PreconditionFailed", True)
 

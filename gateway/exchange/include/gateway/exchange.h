@@ -137,6 +137,6 @@ bool exchange_should_end(struct exchange *exchange);
 /* Complete a response of unknown length. Without this call the client sees it as truncated. */
 enum err exchange_end(struct io *io, struct exchange *exchange);
 bool exchange_is_head(const struct exchange *exchange);
-/* Whether bytes follow the head of the answer whose status is set. Not for HEAD, nor in a 304: both
- * only say the length that a 200 to a GET would have (RFC 9110 §8.6). */
+/* Whether bytes follow the head of the answer whose status is set. Not for HEAD, which only says
+ * the length that a GET would have, nor in a 304, which has no length. */
 bool exchange_has_content(const struct exchange *exchange);

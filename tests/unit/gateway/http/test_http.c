@@ -241,8 +241,11 @@ static void serve(struct io *io, void *context, struct exchange *exchange)
     } else if (is_route(exchange, "/close")) {
         exchange->close = true;
         answer_text(io, exchange, 200, "bye");
-    } else if (is_route(exchange, "/unchanged/"))
-        (void)exchange_begin(io, exchange, 304, number_after(target, "/unchanged/"));
+    } else if (is_route(exchange, "/status/"))
+        (void)exchange_respond(io, exchange, (unsigned)number_after(target, "/status/"),
+                               slice_of(NULL, 0));
+    else if (is_route(exchange, "/no-length"))
+        (void)exchange_begin(io, exchange, 200, EXCHANGE_LENGTH_UNKNOWN);
     else if (is_route(exchange, "/reactor"))
         answer_text(io, exchange, 200, "%u", io_reactor_index(io));
     else if (is_route(exchange, "/silent"))
@@ -1122,26 +1125,39 @@ static void answers_arrive_whole_and_head_has_none(void **state)
     assert_int_equal(server.failed_sends, 0);
 }
 
-static void unchanged(struct server *server)
+static void without_length(struct server *server)
 {
-    struct client client;
-    client_open(&client, server);
-    for (int head = 0; head < 2; head++) {
-        send_format(&client, "%s /unchanged/150 HTTP/1.1\r\nHost: a\r\n\r\n",
-                    head ? "HEAD" : "GET");
+    static const struct {
+        const char *request;
+        unsigned status;
+    } cases[] = {{"GET /status/304", 304},
+                 {"HEAD /status/304", 304},
+                 {"HEAD /no-length", 200},
+                 {"GET /status/204", 204},
+                 {"HEAD /status/204", 204}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct client client;
+        client_open(&client, server);
+        send_format(&client, "%s HTTP/1.1\r\nHost: a\r\n\r\n", cases[i].request);
         struct answer answer = receive(&client, true);
-        assert_int_equal(answer.status, 304);
-        assert_int_equal(answer.content_length, 150);
-        expect_reusable(&client);
+        assert_int_equal(answer.status, cases[i].status);
+        assert_null(strcasestr(answer.head, "content-length"));
+        assert_null(strcasestr(answer.head, "transfer-encoding"));
+        bool closes = library_is_0_9() && cases[i].status != 204;
+        assert_int_equal(strcasestr(answer.head, "connection: close") != NULL, closes);
+        if (closes)
+            assert_true(closed_by_server(&client));
+        else
+            expect_reusable(&client);
+        client_close(&client);
     }
-    client_close(&client);
 }
 
-static void a_304_has_a_length_and_no_body(void **state)
+static void responses_without_a_length_or_body_end_with_their_head(void **state)
 {
     (void)state;
     struct server server = {0};
-    with_server(&server, unchanged);
+    with_server(&server, without_length);
 }
 
 static void cut_answers(struct server *server)
@@ -2580,7 +2596,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(draining_a_chunked_body_is_bounded),
         cmocka_unit_test(a_chunk_line_without_end_does_not_keep_the_server_busy),
         cmocka_unit_test(answers_arrive_whole_and_head_has_none),
-        cmocka_unit_test(a_304_has_a_length_and_no_body),
+        cmocka_unit_test(responses_without_a_length_or_body_end_with_their_head),
         cmocka_unit_test(an_answer_that_is_not_finished_closes_the_connection),
         cmocka_unit_test(clients_that_leave_are_noticed_at_every_stage),
         cmocka_unit_test(a_client_that_half_closes_is_answered_and_let_go),

@@ -47,8 +47,9 @@ soak_stages=(
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba, Go)"
     "minio-histories  Shale replaces MinIO after 200 random histories (needs micromamba)"
     "minio-sdks       MinIO's SDKs on MinIO and on Shale (needs Maven, Node, micromamba)"
+    "rust-sdk         AWS's SDK for Rust on Shale and on MinIO (needs Rust 1.100, micromamba)"
     "hadoop           Hadoop's contract tests, Spark and fsspec through WebHDFS (needs Maven)"
-    "databases        Delta Lake, DuckDB, Medusa, restic, CockroachDB (Maven, Go, micromamba)"
+    "databases        Delta Lake, Icechunk, DuckDB, Medusa and others (Maven, Go, micromamba)"
     "brokers          events to Kafka and RabbitMQ, each killed under load (Maven, micromamba)"
     "containers       the Dockerfile, and publishing to a registry (needs root and micromamba)"
     "docker           the README's container and the compose files (needs root and micromamba)"
@@ -357,6 +358,15 @@ stage_minio_sdks() {
     tests/tools/with_loopback_only.sh \
         build/venv/bin/python -m pytest -q -m sdks tests/e2e/minio/test_minio_sdks.py \
         tests/e2e/access/test_policy_examples.py
+}
+
+stage_rust_sdk() {
+    has cargo || die "this stage needs Rust"
+    build shale
+    install_programs
+    cargo build -q --locked --manifest-path tests/sdks/rust/Cargo.toml --target-dir build/sdks/rust
+    tests/tools/with_loopback_only.sh \
+        build/venv/bin/python -m pytest -q -m sdks tests/e2e/clients/test_rust_sdk.py
 }
 
 stage_hadoop() {

@@ -1,4 +1,4 @@
-"""Delta Lake, DuckDB, Medusa and CockroachDB's requests, with the settings of docs/use/databases.md.
+"""Delta Lake, Icechunk, DuckDB, Medusa and CockroachDB's requests, with the settings of docs/use/databases.md.
 
 `./dev soak databases` installs the clients, and runs this file in a network namespace that has only loopback.
 """
@@ -64,6 +64,25 @@ def test_racing_delta_writers_lose_no_commit(three_hosts, tmp_path):
     table = json.loads(databases.python(tmp_path, "delta_writers.py", writers, commits, *map(json.dumps, options)))
     assert table == {"version": writers * commits, "ids": list(range(writers * commits + 1))}
     assert responses(hosts, "PutObject", "PreconditionFailed") > 0, "the writers did not race"
+
+
+def test_icechunk_keeps_racing_commits_and_collects_its_garbage(three_hosts, tmp_path):
+    writers, commits, hosts = 4, 5, three_hosts.hosts
+    user = user_of_new_bucket(three_hosts, "arrays")
+    arguments = [writers, commits, user.access_key, user.secret_key, *(host.url for host in hosts)]
+    report = json.loads(databases.python(tmp_path, "icechunk_writers.py", *arguments))
+    *written, empty, first = report["history"]
+    assert sorted(written) == [f"{writer} {commit}" for writer in range(writers) for commit in range(commits)]
+    assert (empty, report["intact_snapshots"]) == ("empty", writers * commits)
+    assert responses(hosts, "PutObject", "PreconditionFailed") > 0, "the writers did not race"
+    assert responses(hosts, "GetObject", "NotModified") > 0
+    counted = [name for host in hosts for name in host.metrics() if name.startswith("shale_s3_requests_total")]
+    codes = {name.split('"')[-2] for name in counted}
+    assert codes <= {"OK", "NoSuchKey", "NotModified", "PreconditionFailed"}
+
+    assert report["remaining_history"] == [written[0], first]
+    assert (report["deleted_chunks"], report["intact_rows"]) == (writers * (commits - 1), writers)
+    assert len(sizes(hosts[0], "arrays", "weather/chunks/")) == writers
 
 
 def test_duckdb_writes_and_reads_parquet(site, tmp_path):

@@ -65,9 +65,14 @@ static enum s3_error read_form(struct io *io, struct context *context,
     if (err == ERR_LIMIT)
         return refuse(context, "The form is too long.");
     TRY(body_transport_error(err));
-    if (s3_uri_split_query(bytes_slice(&request->form), &request->arena, request->parameters,
-                           PARAMETERS_MAX, &request->parameter_count) != S3_OK)
-        return refuse(context, "The form is malformed, or has too many parameters.");
+    enum s3_error error =
+        s3_uri_split_query(bytes_slice(&request->form), &request->arena, request->parameters,
+                           PARAMETERS_MAX, &request->parameter_count);
+    static_assert(PARAMETERS_MAX == 16, "the message names the limit");
+    if (error != S3_OK)
+        return refuse(context, error == S3_INVALID_ARGUMENT
+                                   ? "The form has more than 16 parameters."
+                                   : "The form has a malformed percent escape.");
     for (uint32_t i = 0; i < request->parameter_count; i++)
         for (uint32_t j = 0; j < i; j++)
             if (slice_equal(request->parameters[i].name, request->parameters[j].name))

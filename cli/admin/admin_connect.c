@@ -1,6 +1,7 @@
 /* See admin_connect.h. */
 #include "admin_connect.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "base/text.h"
@@ -21,36 +22,70 @@ static bool take_prefix(struct slice *text, const char *prefix)
     return found;
 }
 
-/* The format of the root-credentials file that the server writes. */
+static bool is_quoted(struct slice value)
+{
+    static const char *const pairs[][2] = {{"\"", "\""}, {"'", "'"}, {"“", "”"}, {"‘", "’"}};
+    for (size_t i = 0; i < COUNT_OF(pairs); i++) {
+        struct slice rest = value, end = slice_of_text(pairs[i][1]);
+        if (take_prefix(&rest, pairs[i][0]) && rest.bytes >= end.bytes &&
+            slice_equal(slice_skip(rest, rest.bytes - end.bytes), end))
+            return true;
+    }
+    return false;
+}
+
+static bool has_comment(struct slice text)
+{
+    return memmem(text.data, text.bytes, " #", 2) != NULL ||
+           memmem(text.data, text.bytes, "\t#", 2) != NULL;
+}
+
+/* The format of the root-credentials file that the server writes. NULL, or the cause of a failure,
+ * which the caller frees. Quotes and comments are refused: they could be part of a password. */
+static char *parse_credentials(struct slice text, struct slice *user, struct slice *password)
+{
+    for (unsigned number = 1; text.bytes > 0; number++) {
+        struct slice line = slice_take_field(&text, '\n');
+        struct slice name = secret_trim(slice_take_field(&line, '='));
+        (void)take_prefix(&name, "export "); /* a shell can read the file too */
+        struct slice *value = slice_equal_text(name, "access_key")   ? user
+                              : slice_equal_text(name, "secret_key") ? password
+                                                                     : NULL;
+        if (value == NULL)
+            continue;
+        if (value->bytes > 0)
+            return mem_format("line %u repeats %.*s; keep one", number, SLICE_PRINT(name));
+        *value = secret_trim(line);
+        if (value->bytes == 0)
+            return mem_format("line %u has no value for %.*s", number, SLICE_PRINT(name));
+        const char *extra = is_quoted(*value) ? "quotes" : has_comment(line) ? "a comment" : NULL;
+        if (extra != NULL)
+            return mem_format(
+                "line %u has %s with the value of %.*s; write only the value, or use "
+                "SHALE_ROOT_USER and SHALE_ROOT_PASSWORD if it really has these characters",
+                number, extra, SLICE_PRINT(name));
+    }
+    return user->bytes > 0 && password->bytes > 0
+               ? NULL
+               : mem_format("expected the two lines access_key=KEY and secret_key=SECRET");
+}
+
 static bool read_credentials(struct admin_run *run, const char *path)
 {
-    AUTO_STRING user = NULL;
-    AUTO_STRING password = NULL;
+    struct slice user = {0}, password = {0};
     char *content = NULL;
     const char *cause = NULL;
-    if (secret_file_read(path, &content, &cause) != OK) {
-        fprintf(stderr, "shale: cannot read the credentials in %s: %s\n", path, cause);
-        return false;
-    }
-    for (struct slice rest = slice_of_text(content); rest.bytes > 0;) {
-        struct slice text = secret_trim(slice_first(rest, slice_find(rest, '\n')));
-        rest = slice_skip(rest, slice_find(rest, '\n') + 1);
-        if (user == NULL && take_prefix(&text, "access_key="))
-            user = slice_to_text(text);
-        else if (password == NULL && take_prefix(&text, "secret_key="))
-            password = slice_to_text(text);
+    AUTO_STRING problem = secret_file_read_verbatim(path, &content, &cause) == OK
+                              ? parse_credentials(slice_of_text(content), &user, &password)
+                              : mem_format("%s", cause);
+    if (problem == NULL) {
+        run->credentials = mem_format("%.*s:%.*s", SLICE_PRINT(user), SLICE_PRINT(password));
+        run->user_bytes = user.bytes;
+    } else {
+        fprintf(stderr, "shale: cannot read the credentials in %s: %s\n", path, problem);
     }
     secret_free(content);
-    if (user == NULL || password == NULL) {
-        fprintf(stderr,
-                "shale: cannot read the credentials in %s: expected the two lines access_key=KEY "
-                "and secret_key=SECRET\n",
-                path);
-        return false;
-    }
-    run->credentials = mem_format("%s:%s", user, password);
-    run->user_bytes = strlen(user);
-    return true;
+    return problem == NULL;
 }
 
 static bool set_credentials(struct admin_run *run, const struct admin_connect_options *options)

@@ -8,6 +8,7 @@
 #include "base/utf16.h"
 #include "s3/date.h"
 #include "s3/json_fields.h"
+#include "s3/json_text.h"
 #include "s3/policy.h"
 
 #include <openssl/crypto.h>
@@ -273,15 +274,19 @@ static int read_key_options(struct admin_run *run, json_t *fields)
     AUTO_VALUE(bytes) text = {0};
     if (!read_policy(run->key_policy_path, &text))
         return ADMIN_CARE;
-    struct slice json = secret_trim(bytes_slice(&text));
-    json_t *policy = json_loadb((const char *)json.data, json.bytes, JSON_REJECT_DUPLICATES, NULL);
-    if (json_object_set_new(fields, "policy", policy) == 0)
+    struct json_problem problem;
+    const char *cause = NULL;
+    if (text.overflow || text.bytes > S3_POLICY_BYTES_MAX)
+        cause = "it exceeds 20 KiB";
+    else if (text_is_utf16(bytes_slice(&text)))
+        cause = "it " UTF16_CAUSE;
+    else if (json_object_set_new(fields, "policy",
+                                 json_text_parse_object(bytes_slice(&text), &problem)) != 0)
+        cause = problem.quoted;
+    if (cause == NULL)
         return 0;
-    run->usage_error =
-        text_is_utf16(json)
-            ? "cannot add the key: the file of --policy " UTF16_CAUSE
-            : "cannot add the key: --policy needs a UTF-8 file with a JSON policy of at "
-              "most 20 KiB, without duplicate fields";
+    fprintf(stderr, "shale: cannot read '%s': %s\n", run->key_policy_path, cause);
+    run->usage_error = "cannot add the key: --policy needs a file with a JSON policy";
     return ADMIN_USAGE;
 }
 

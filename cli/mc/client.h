@@ -60,6 +60,9 @@ char *client_read_line(FILE *file);
 /* "-" is the standard input. */
 enum err client_read_file(const char *path, struct bytes *out);
 enum err client_read_json(const char *path, json_t **out_object);
+/* Print a line, except with --json. Here and below, control characters become '?'. */
+void client_print(const struct client *client, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 /* Report a change. Returns OK. */
 enum err client_say(const struct client *client, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

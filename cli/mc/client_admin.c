@@ -2,6 +2,7 @@
 #include "client.h"
 
 #include "s3/date.h"
+#include "s3/json_text.h"
 
 #include <inttypes.h>
 
@@ -33,9 +34,9 @@ static enum err show_info(struct io *io, struct client *client)
     TRY(client_admin(io, client, CALL("GET", .operation = "info"), &info));
     const json_t *servers = json_object_get(info, "servers"),
                  *backend = json_object_get(info, "backend");
-    for (size_t i = 0; i < json_array_size(servers) && !client_has(client, "json"); i++)
-        printf("%s: %s\n", text_of(json_array_get(servers, i), "endpoint"),
-               text_of(json_array_get(servers, i), "state"));
+    for (size_t i = 0; i < json_array_size(servers); i++)
+        client_print(client, "%s: %s", text_of(json_array_get(servers, i), "endpoint"),
+                     text_of(json_array_get(servers, i), "state"));
     return client_show(client, json_pack("{s:O}", "info", info),
                        "%" PRIu64 " drives online, %" PRIu64 " drives offline",
                        number_of(backend, "onlineDisks"), number_of(backend, "offlineDisks"));
@@ -102,8 +103,10 @@ static enum err show_user(struct io *io, struct client *client)
         json_array_append_new(groups, json_pack("{s:O}", "name", json_array_get(names, i)));
     json_object_set_new(record, "memberOf", groups);
     AUTO_STRING joined = join(names, " ");
-    return client_show(client, record, "AccessKey: %s\nStatus: %s\nPolicyName: %s\nMemberOf: [%s]",
-                       name, text_of(user, "status"), text_of(user, "policyName"), joined);
+    client_print(client, "AccessKey: %s", name);
+    client_print(client, "Status: %s", text_of(user, "status"));
+    client_print(client, "PolicyName: %s", text_of(user, "policyName"));
+    return client_show(client, record, "MemberOf: [%s]", joined);
 }
 
 static enum err change_members(struct io *io, struct client *client)
@@ -119,10 +122,11 @@ static enum err list_groups(struct io *io, struct client *client)
 {
     json_auto_t *groups = NULL;
     TRY(client_admin(io, client, CALL("GET", .operation = "groups"), &groups));
-    AUTO_STRING lines = join(groups, "\n");
-    if (lines[0] == '\0' && !client_has(client, "json"))
-        return OK;
-    return client_show(client, json_pack("{s:O}", "groups", groups), "%s", lines);
+    if (client_has(client, "json"))
+        return client_show(client, json_pack("{s:O}", "groups", groups), "%s", "");
+    for (size_t i = 0; i < json_array_size(groups); i++)
+        client_print(client, "%.*s", SLICE_PRINT(json_text_string(json_array_get(groups, i))));
+    return OK;
 }
 
 static enum err show_group(struct io *io, struct client *client)
@@ -135,8 +139,10 @@ static enum err show_group(struct io *io, struct client *client)
     json_t *record = json_pack("{s:s, s:O?, s:s, s:s}", "groupName", name, "members", members,
                                "groupStatus", status, "groupPolicy", policy);
     AUTO_STRING joined = join(members, ",");
-    return client_show(client, record, "Group: %s\nStatus: %s\nPolicy: %s\nMembers: %s", name,
-                       status, policy, joined);
+    client_print(client, "Group: %s", name);
+    client_print(client, "Status: %s", status);
+    client_print(client, "Policy: %s", policy);
+    return client_show(client, record, "Members: %s", joined);
 }
 
 /* --- policies --- */
@@ -178,7 +184,7 @@ static enum err show_policy(struct io *io, struct client *client)
     TRY(client_admin(io, client,
                      CALL("GET", "info-canned-policy", .query = {{"name", name}, {"v", "2"}}),
                      &info));
-    AUTO_STRING text = json_dumps(info, JSON_COMPACT | JSON_ENCODE_ANY);
+    AUTO_STRING text = json_dumps(info, JSON_COMPACT | JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
     return client_show(client, json_pack("{s:s, s:O}", "policy", name, "policyInfo", info), "%s",
                        text);
 }
@@ -261,8 +267,8 @@ static enum err add_key(struct io *io, struct client *client)
         CALL("PUT", "add-service-account", .json = key, .encrypts = true, .decrypts = true),
         &response));
     json_t *made = json_object_get(response, "credentials");
-    return client_show(client, json_incref(made), "Access Key: %s\nSecret Key: %s",
-                       text_of(made, "accessKey"), text_of(made, "secretKey"));
+    client_print(client, "Access Key: %s", text_of(made, "accessKey"));
+    return client_show(client, json_incref(made), "Secret Key: %s", text_of(made, "secretKey"));
 }
 
 static enum err remove_key(struct io *io, struct client *client)
@@ -299,8 +305,9 @@ static enum err show_key(struct io *io, struct client *client)
         CALL("GET", "info-service-account", .query = {{"accessKey", name}}, .decrypts = true),
         &key));
     json_object_set_new(key, "accessKey", json_string(name));
-    return client_show(client, json_incref(key), "AccessKey: %s\nParentUser: %s\nStatus: %s", name,
-                       text_of(key, "parentUser"), text_of(key, "accountStatus"));
+    client_print(client, "AccessKey: %s", name);
+    client_print(client, "ParentUser: %s", text_of(key, "parentUser"));
+    return client_show(client, json_incref(key), "Status: %s", text_of(key, "accountStatus"));
 }
 
 const struct client_command CLIENT_ADMIN[] = {

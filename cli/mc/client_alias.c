@@ -236,8 +236,9 @@ static enum err show_alias(struct io *io, struct client *client, const char *tex
     struct alias *alias = &client->alias;
     alias->name = name_of(text);
     TRY(load(io, client, alias));
-    return client_say(client, "%s\n  URL       : %s\n  AccessKey : %s", alias->name, alias->url,
-                      alias->user);
+    client_print(client, "%s", alias->name);
+    client_print(client, "  URL       : %s", alias->url);
+    return client_say(client, "  AccessKey : %s", alias->user);
 }
 
 static enum err list_aliases(struct io *io, struct client *client)

@@ -7,7 +7,10 @@
 #include "base/secret_file.h"
 #include "base/utf16.h"
 #include "runtime/runtime.h"
+#include "s3/json_text.h"
+#include "table.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <signal.h>
@@ -45,13 +48,24 @@ static const char *const COMMAND_SYNONYMS[][2] = {{"policy", "anonymous"},
 
 /* --- output --- */
 
+/* Keys, names and the messages of servers must not act on the terminal or start a line. */
+[[gnu::format(printf, 3, 0)]]
+static void print_line(FILE *file, const char *before, const char *format, va_list arguments,
+                       const char *after)
+{
+    char *text = NULL;
+    int bytes = vasprintf(&text, format, arguments);
+    assert(bytes >= 0); /* only memory can run out */
+    table_blank_controls(text);
+    fprintf(file, "%s%s%s\n", before, text, after);
+    mem_free(text);
+}
+
 #define PRINT_LINE(file, before, format, after)                                                    \
     do {                                                                                           \
         va_list arguments;                                                                         \
         va_start(arguments, format);                                                               \
-        fputs(before, file);                                                                       \
-        vfprintf(file, format, arguments);                                                         \
-        fprintf(file, "%s\n", after);                                                              \
+        print_line(file, before, format, arguments, after);                                        \
         va_end(arguments);                                                                         \
     } while (0)
 
@@ -72,6 +86,12 @@ enum err client_unsupported(const char *format, ...)
                ": this is not MinIO's client, and has only what 'mc --help' lists; run the real mc "
                "in a container of its own");
     return ERR_INVALID;
+}
+
+void client_print(const struct client *client, const char *format, ...)
+{
+    if (!client_has(client, "json"))
+        PRINT_LINE(stdout, "", format, "");
 }
 
 enum err client_say(const struct client *client, const char *format, ...)
@@ -147,12 +167,10 @@ enum err client_read_json(const char *path, json_t **out_object)
     TRY(client_read_file(path, &text));
     if (text_is_utf16(bytes_slice(&text)))
         return client_fail("cannot use '%s': it " UTF16_CAUSE, path);
-    struct slice json = secret_trim(bytes_slice(&text));
-    json_auto_t *object =
-        json_loadb((const char *)json.data, json.bytes, JSON_REJECT_DUPLICATES, NULL);
-    if (!json_is_object(object))
-        return client_fail(
-            "cannot use '%s': expected a JSON object in UTF-8, without repeated keys", path);
+    struct json_problem problem;
+    json_auto_t *object = json_text_parse_object(bytes_slice(&text), &problem);
+    if (object == NULL)
+        return client_fail("cannot use '%s': %s", path, problem.text);
     *out_object = TAKE(object);
     return OK;
 }

@@ -215,15 +215,17 @@ static enum err describe(struct io *io, struct client *client)
         if (exists) {
             AUTO_STRING size = slice_to_text(remote_header(&client->remote, "Content-Length"));
             struct slice etag = listed_unquote(remote_header(&client->remote, "ETag"));
-            printf("Name      : %s\nSize      : %s B\nETag      : %.*s\nType      : file\n",
-                   basename(path.key), size, SLICE_PRINT(etag));
+            client_print(client, "Name      : %s", basename(path.key));
+            client_print(client, "Size      : %s B", size);
+            client_print(client, "ETag      : %.*s", SLICE_PRINT(etag));
+            client_print(client, "Type      : file");
             continue;
         }
         TRY(client_is_folder(io, client, *word, &exists));
         if (!exists)
             return client_fail("cannot find %s", *word);
-        printf("Name      : %s\nType      : folder\n",
-               path.key[0] != '\0' ? path.key : path.bucket);
+        client_print(client, "Name      : %s", path.key[0] != '\0' ? path.key : path.bucket);
+        client_print(client, "Type      : folder");
     }
     return OK;
 }
@@ -247,7 +249,7 @@ static enum err show_match(struct io *io, struct client *client, const struct li
     AUTO_STRING path = mem_format("%s%s", (const char *)parent, name);
     bool is_below = strncmp(path, searched, strlen(searched)) == 0, is_bucket = entry->etag == NULL;
     if (pattern == NULL || is_match(pattern, is_below ? path + strlen(searched) : path))
-        printf("%.*s\n", (int)(strlen(path) - is_bucket), path);
+        client_print(client, "%.*s", (int)(strlen(path) - is_bucket), path);
     return OK;
 }
 

@@ -48,7 +48,7 @@ static enum err list_rules(struct io *io, struct client *client)
         describe_fields(rule, &fields);
         AUTO_STRING line = slice_to_text(bytes_slice(&fields));
         if (client->count == 1 || strstr(line, client->words[1]) != NULL)
-            puts(line);
+            client_print(client, "%s", line);
     }
     return OK;
 }

@@ -4,7 +4,7 @@
 #include "access.h"
 #include "base/text.h"
 #include "caller.h"
-#include "json_text.h"
+#include "s3/json_text.h"
 
 #include <inttypes.h>
 
@@ -86,9 +86,12 @@ enum s3_error gcs_call_parse(struct gcs_call *call)
     call->query_arena.max = query.bytes + 1;
     call->path_arena.max = call->path.bytes + 1;
     bytes_reserve(&call->path_arena, call->path.bytes + 1); /* so that it never moves */
-    if (s3_uri_split_query(query, &call->query_arena, call->parameters, GCS_PARAMETERS_MAX,
-                           &call->parameter_count) != S3_OK)
-        return GCS_INVALID(call, "The query is malformed, or has too many parameters.");
+    enum s3_error error = s3_uri_split_query(query, &call->query_arena, call->parameters,
+                                             GCS_PARAMETERS_MAX, &call->parameter_count);
+    if (error == S3_INVALID_ARGUMENT)
+        return GCS_INVALID(call, "The query has more than %d parameters.", GCS_PARAMETERS_MAX);
+    if (error != S3_OK)
+        return GCS_INVALID(call, "The query has a malformed percent escape.");
     for (uint32_t i = 0; i < call->parameter_count; i++)
         for (uint32_t j = 0; j < i; j++)
             if (slice_equal(call->parameters[i].name, call->parameters[j].name) &&
@@ -264,13 +267,13 @@ enum s3_error gcs_read_json(struct io *io, struct gcs_call *call, struct body_so
     TRY(error);
     while (text.bytes > 0 && text.data[text.bytes - 1] <= ' ')
         text.bytes--;
-    json_error_t cause = {0};
+    struct json_problem problem;
     assert(call->request == NULL);
     call->request = text.bytes == 0 || slice_equal_text(bytes_slice(&text), "null")
                         ? json_object()
-                        : json_text_parse_verbose(bytes_slice(&text), &cause);
-    if (!json_is_object(call->request))
-        return GCS_INVALID(call, "The body is not a JSON object. %s", cause.text);
+                        : json_text_parse_object(bytes_slice(&text), &problem);
+    if (call->request == NULL)
+        return GCS_INVALID(call, "The body is not a JSON object: %s", problem.text);
     return S3_OK;
 }
 

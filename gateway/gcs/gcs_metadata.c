@@ -5,8 +5,8 @@
 #include "base/encode.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "json_text.h"
 #include "s3/date.h"
+#include "s3/json_text.h"
 #include "s3/name.h"
 
 #include <ctype.h>

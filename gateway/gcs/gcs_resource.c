@@ -5,8 +5,8 @@
 #include "context_class.h"
 #include "gcs_crc.h"
 #include "gcs_metadata.h"
-#include "json_text.h"
 #include "s3/date.h"
+#include "s3/json_text.h"
 #include "s3/name.h"
 
 #include <inttypes.h>

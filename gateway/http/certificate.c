@@ -79,7 +79,23 @@ static void serial_text(const uint8_t *serial, size_t bytes, char *out)
     *out = 0;
 }
 
-static const char *read_leaf(struct certificate *certificate)
+/* Of all in the file: sorting drops those that did not issue the first one. */
+static bool fits_any_certificate(const struct private_key *key, struct slice chain_pem)
+{
+    gnutls_pcert_st all[CERTIFICATE_CHAIN_COUNT_MAX];
+    gnutls_datum_t datum = datum_of(chain_pem);
+    unsigned count = CERTIFICATE_CHAIN_COUNT_MAX;
+    bool fits = false;
+    if (gnutls_pcert_list_import_x509_raw(all, &count, &datum, GNUTLS_X509_FMT_PEM, 0) < 0)
+        return false;
+    for (unsigned i = 0; i < count; i++) {
+        fits = fits || private_key_fits(key, slice_of(all[i].cert.data, all[i].cert.size));
+        gnutls_pcert_deinit(&all[i]);
+    }
+    return fits;
+}
+
+static const char *read_leaf(struct slice chain_pem, struct certificate *certificate)
 {
     gnutls_x509_crt_t leaf = NULL;
     if (gnutls_pcert_export_x509(&certificate->chain[0], &leaf) != 0)
@@ -94,9 +110,12 @@ static const char *read_leaf(struct certificate *certificate)
         return "cannot parse the certificate";
     serial_text(serial, serial_bytes, certificate->serial);
     const gnutls_datum_t *der = &certificate->chain[0].cert;
-    if (!private_key_fits(certificate->key, slice_of(der->data, der->size)))
-        return "the private key does not match the certificate";
-    return NULL;
+    if (private_key_fits(certificate->key, slice_of(der->data, der->size)))
+        return NULL;
+    return fits_any_certificate(certificate->key, chain_pem)
+               ? "the certificate chain is in the wrong order; put the server's certificate first, "
+                 "and its issuers after it"
+               : "the private key does not match the certificate";
 }
 
 enum err certificate_parse(struct slice chain_pem, struct slice key_pem,
@@ -110,7 +129,7 @@ enum err certificate_parse(struct slice chain_pem, struct slice key_pem,
     if (why == NULL)
         why = parse_key(key_pem, certificate);
     if (why == NULL)
-        why = read_leaf(certificate);
+        why = read_leaf(chain_pem, certificate);
     if (why != NULL) {
         *out_why = why;
         return ERR_INVALID;

@@ -16,8 +16,8 @@ enum {
 
 struct certificate;
 
-/* Parse the chain (leaf first, or in any order) and the key, both PEM, and check that they belong
- * together. ERR_INVALID: `out_why` says what is wrong with which file, static text. */
+/* Parse the chain (leaf first) and the key, both PEM, and check that they belong together.
+ * ERR_INVALID: `out_why` says what is wrong with which file, static text. */
 enum err certificate_parse(struct slice chain_pem, struct slice key_pem,
                            struct certificate **out_certificate, const char **out_why);
 /* From any thread. */

@@ -93,6 +93,9 @@ static enum s3_error read_parameters(struct io *io, struct context *context,
     error = s3_uri_split_query(text, &parameters->arena, parameters->pairs, PARAMETERS_MAX,
                                &parameters->count);
     OPENSSL_cleanse(body->data, text.bytes);
+    if (error == S3_INVALID_ARGUMENT)
+        return S3_FAIL_SAY(&context->failure, error, "The request has more than %d parameters.",
+                           PARAMETERS_MAX);
     return error;
 }
 

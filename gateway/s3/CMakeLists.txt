@@ -17,7 +17,7 @@ shale_library(s3
             website_config.c website_page.c website_route.c xml.c import_origin.c minio_request.c
     HEADERS s3/acl.h s3/admin_request.h s3/body.h s3/checksum.h s3/chunked.h s3/condition.h
             s3/cors.h s3/date.h s3/encoded_word.h s3/error.h s3/form.h s3/head.h
-            s3/import_origin.h s3/json_fields.h s3/json_footprint.h s3/lifecycle.h
+            s3/import_origin.h s3/json_fields.h s3/json_footprint.h s3/json_text.h s3/lifecycle.h
             s3/lock.h s3/name.h s3/notification.h s3/operation.h s3/policy.h s3/policy_admin.h
             s3/policy_key.h s3/policy_operation.h s3/post_policy.h s3/range.h s3/request.h
             s3/session.h s3/signer.h s3/sigv4.h s3/sse.h s3/tagging.h s3/uri.h s3/web_claims.h

@@ -149,11 +149,11 @@ enum s3_error copy_conditions_check(const struct read_conditions *conditions,
     return S3_OK;
 }
 
-static enum s3_error fail_not_implemented(struct s3_failure *failure, const char *header,
-                                          const char *why)
+/* `header` and `why` are Amazon's elements, which SDKs do not show. */
+static enum s3_error fail_not_implemented(struct s3_failure *failure, const char *message,
+                                          const char *header, const char *why)
 {
-    enum s3_error error =
-        S3_FAIL_SAY(failure, S3_NOT_IMPLEMENTED, "%s", s3_error_message(S3_NOT_IMPLEMENTED));
+    enum s3_error error = S3_FAIL_SAY(failure, S3_NOT_IMPLEMENTED, "%s", message);
     s3_failure_add(failure, "Header", slice_of_text(header));
     s3_failure_add(failure, "additionalMessage", slice_of_text(why));
     return error;
@@ -188,11 +188,14 @@ enum s3_error write_condition_parse(struct slice if_match, struct slice if_none_
     if (if_none_match.data != NULL) {
         if (!slice_equal_text(if_none_match, "*"))
             return fail_not_implemented(
-                failure, "If-None-Match",
+                failure,
+                "The header If-None-Match of a write is implemented only with the value *.",
+                "If-None-Match",
                 "We don't accept the provided value of If-None-Match header for this API");
         if (if_match.data != NULL)
             return fail_not_implemented(
-                failure, "If-Match,If-None-Match",
+                failure, "A write with both If-Match and If-None-Match is not implemented.",
+                "If-Match,If-None-Match",
                 "Multiple conditional request headers present in the request");
         *out_condition = (struct write_condition){.kind = WRITE_IF_ABSENT};
         return S3_OK;

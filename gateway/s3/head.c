@@ -117,7 +117,9 @@ static enum s3_error check_framing(const struct s3_head *head, struct s3_failure
         return S3_FAIL_SAY(failure, S3_INVALID_REQUEST,
                            "Transfer-Encoding is not allowed in HTTP/1.0.");
     if (coding != NULL && !slice_equal_nocase(coding->value, SLICE_LITERAL("chunked")))
-        return S3_FAIL(S3_NOT_IMPLEMENTED, "transfer coding other than chunked");
+        return S3_FAIL_SAY(
+            failure, S3_NOT_IMPLEMENTED,
+            "The header Transfer-Encoding is implemented only with the value chunked.");
     if (length != NULL && text_parse_u64(length->value, INT64_MAX, &framing.content_length) != OK)
         return S3_FAIL_SAY(failure, S3_INVALID_REQUEST, "Content-Length is not a number.");
     *out_framing = framing;

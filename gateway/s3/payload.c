@@ -22,7 +22,9 @@ static enum s3_error parse_mode(struct s3_payload *payload, struct slice line,
         }
     }
     if (slice_starts_with(line, SLICE_LITERAL("STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD")))
-        return S3_FAIL(S3_NOT_IMPLEMENTED, "ECDSA payload signatures");
+        return S3_FAIL_SAY(failure, S3_NOT_IMPLEMENTED,
+                           "The header x-amz-content-sha256 asks for Signature Version 4A, which "
+                           "is not implemented; use version 4.");
     payload->mode = S3_PAYLOAD_SIGNED;
     if (text_parse_hex(line, payload->sha256, sizeof payload->sha256) != OK)
         return s3_fail_argument(

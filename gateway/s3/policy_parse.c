@@ -1,5 +1,6 @@
 /* Validation of policy documents; see s3/policy.h. Messages begin with Amazon's wording. */
 #include "base/mem.h"
+#include "base/secret_file.h"
 #include "base/utf16.h"
 #include "policy_private.h"
 #include "s3/minio_policy.h"
@@ -334,19 +335,14 @@ static enum s3_error read_in_dialect(struct policy_parser *parser)
                                        : policy_reject_translation(notes, parser->failure);
 }
 
+/* Without a summary, because SDKs show only the Message. */
 static enum s3_error parse_json(struct slice text, struct s3_failure *failure, json_t **out_json)
 {
-    json_error_t error;
-    *out_json = json_text_parse_verbose(text, &error);
-    if (*out_json != NULL)
-        return S3_OK;
-    /* jansson quotes the input, and can cut it inside a character. */
-    make_printable(error.text);
-    static const char problem[] = "This policy contains invalid Json";
-    AUTO_STRING message = error.line <= 0 ? mem_format("%s: %s", problem, error.text)
-                                          : mem_format("%s: line %d, column %d: %s", problem,
-                                                       error.line, error.column, error.text);
-    return refuse(failure, problem, message);
+    struct json_problem problem;
+    *out_json = json_text_parse_object(text, &problem);
+    return *out_json != NULL ? S3_OK
+                             : S3_FAIL_SAY(failure, S3_MALFORMED_POLICY,
+                                           "This policy contains invalid Json: %s", problem.quoted);
 }
 
 static bool is_json_space(uint8_t c)
@@ -368,12 +364,14 @@ enum s3_error policy_read_json(struct slice *given, struct s3_failure *failure, 
     unsigned line = 1;
     while (start < text.bytes && is_json_space(text.data[start]))
         line += text.data[start++] == '\n';
-    if (start == text.bytes || text.data[start] != '{') {
-        static const char problem[] = "Policies must be valid JSON and the first byte must be '{'";
-        AUTO_STRING message = mem_format("%s (line %u)", problem, line);
-        return refuse(failure, problem, message);
-    }
-    *given = slice_skip(text, start);
+    if (start == text.bytes || text.data[start] != '{')
+        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY,
+                           "Policies must be valid JSON and the first byte must be '{' (line %u)",
+                           line);
+    size_t end = start + secret_trim(text).bytes; /* what is stored must be plain JSON */
+    while (end < text.bytes && is_json_space(text.data[end]))
+        end++;
+    *given = slice_skip(slice_first(text, end), start);
     return parse_json(text, failure, out_json); /* from the first line, for positions */
 }
 

@@ -1,7 +1,7 @@
 /* What the files of s3/policy.h share. */
 #pragma once
 #include "base/bytes.h"
-#include "json_text.h"
+#include "s3/json_text.h"
 #include "s3/policy.h"
 #include "s3/policy_key.h"
 

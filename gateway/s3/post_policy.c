@@ -4,8 +4,8 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "json_text.h"
 #include "s3/date.h"
+#include "s3/json_text.h"
 #include <assert.h>
 
 struct s3_post_policy {

@@ -161,8 +161,8 @@ static enum s3_error parse_query(struct s3_request *request, struct slice query,
         if (text.bytes == 0)
             continue;
         if (request->query_count == S3_QUERY_PAIRS_MAX)
-            return s3_fail_limit(failure, S3_INVALID_ARGUMENT, "query", S3_QUERY_PAIRS_MAX,
-                                 "parameters");
+            return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
+                               "The query has more than %d parameters.", S3_QUERY_PAIRS_MAX);
         struct s3_pair *pair = &request->query[request->query_count++];
         size_t equals = slice_find(text, '=');
         bool is_bad = false;

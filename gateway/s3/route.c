@@ -129,8 +129,11 @@ static enum s3_error find_subresource(const struct s3_request *request, struct s
                                    SLICE_PRINT(found), SLICE_PRINT(pair->name));
             found = pair->name;
         } else if (pair->value.bytes == 0 && !is_plain_parameter(pair->name)) {
-            return S3_FAIL(S3_NOT_IMPLEMENTED, "unknown subresource name_bytes=%zu",
-                           pair->name.bytes);
+            AUTO_VALUE(bytes) name = {.max = 3 * SHOWN_BYTES_MAX};
+            s3_uri_encode(&name, slice_first(pair->name, SHOWN_BYTES_MAX), false);
+            return S3_FAIL_SAY(failure, S3_NOT_IMPLEMENTED,
+                               "The operation %s ?%.*s is not implemented.",
+                               method_names[request->method], SLICE_PRINT(bytes_slice(&name)));
         }
     }
     *out_name = found;

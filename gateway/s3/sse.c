@@ -4,7 +4,7 @@
 #include "base/encode.h"
 #include "base/md5.h"
 #include "base/text.h"
-#include "json_text.h"
+#include "s3/json_text.h"
 
 #include <openssl/crypto.h>
 

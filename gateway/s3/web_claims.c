@@ -1,7 +1,7 @@
 /* See s3/web_claims.h. */
 #include "s3/web_claims.h"
 
-#include "json_text.h"
+#include "s3/json_text.h"
 
 /* At each level, the longest name that the path begins with. */
 const json_t *web_claim_find(const json_t *claims, struct slice path)

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/utf16.h"
-#include "json_text.h"
+#include "s3/json_text.h"
 
 #include <cjose/cjose.h>
 #include <jansson.h>
@@ -197,8 +197,8 @@ static void add_key(struct web_keys *keys, const json_t *text)
     keys->count += key->key != NULL || key->edwards != NULL;
 }
 
-static void explain_no_keys(struct slice document, const json_t *root, const json_error_t *error,
-                            char reason[WEB_KEYS_REASON_BYTES])
+static void explain_no_keys(struct slice document, const json_t *root,
+                            const struct json_problem *problem, char reason[WEB_KEYS_REASON_BYTES])
 {
     const char *why =
         "it has no RSA key of at least 2048 bits and no P-256, P-384, P-521 or Ed25519 key for "
@@ -212,27 +212,24 @@ static void explain_no_keys(struct slice document, const json_t *root, const jso
     else if (slice_starts_with(document, SLICE_LITERAL("-----BEGIN")))
         why = "it is in PEM format, not a JWKS";
     else if (root == NULL)
-        why = NULL;
+        why = problem->text;
     else if (json_object_get(root, "jwks_uri") != NULL)
         why = "it is an OpenID discovery document; the JWKS is at its jwks_uri";
     else if (!json_is_array(json_object_get(root, "keys")))
         why = "it has no array \"keys\"";
-    if (why != NULL)
-        (void)snprintf(reason, WEB_KEYS_REASON_BYTES, "%s", why);
-    else
-        (void)snprintf(reason, WEB_KEYS_REASON_BYTES, "line %d: %.120s", error->line, error->text);
+    (void)snprintf(reason, WEB_KEYS_REASON_BYTES, "%.*s", WEB_KEYS_REASON_BYTES - 1, why);
 }
 
 enum err web_keys_new(struct slice document, struct web_keys **out_keys,
                       char reason[WEB_KEYS_REASON_BYTES])
 {
-    json_error_t error;
+    struct json_problem problem;
     if (document.bytes > WEB_KEYS_BYTES_MAX) {
         (void)snprintf(reason, WEB_KEYS_REASON_BYTES, "it is too long");
         return FAIL(ERR_INVALID, "JWKS is too long bytes=%zu", document.bytes);
     }
     document = strip_file(document);
-    json_t *root = json_loadb((const char *)document.data, document.bytes, 0, &error);
+    json_t *root = json_text_parse_object(document, &problem);
     const json_t *list = json_object_get(root, "keys");
     AUTO(web_keys) keys = mem_new(struct web_keys);
     bool has_too_many = json_array_size(list) > WEB_KEYS_MAX;
@@ -241,7 +238,7 @@ enum err web_keys_new(struct slice document, struct web_keys **out_keys,
     if (has_too_many)
         (void)snprintf(reason, WEB_KEYS_REASON_BYTES, "it has more than %d keys", WEB_KEYS_MAX);
     else if (keys->count == 0)
-        explain_no_keys(document, root, &error, reason);
+        explain_no_keys(document, root, &problem, reason);
     json_decref(root);
     if (keys->count == 0)
         return FAIL(ERR_INVALID, "JWKS has no usable key");

@@ -5,6 +5,7 @@
 #include "admin_json.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "s3/json_text.h"
 
 #include <inttypes.h>
 
@@ -157,7 +158,8 @@ static bool check_query(const struct admin_route *route, const struct exchange *
     const char *names[ADMIN_PARAMETERS_MAX + 1] = {0};
     uint64_t seen = 0;
     if (query.is_malformed) {
-        bytes_append_text(cause, "the query has a malformed escape or too many parameters");
+        bytes_append_format(cause, "the query has a malformed escape or more than %d parameters",
+                            ADMIN_PARAMETERS_MAX);
         return false;
     }
     for (unsigned i = 0; rows != NULL && rows[i].name != NULL; i++) {
@@ -178,15 +180,13 @@ static bool check_query(const struct admin_route *route, const struct exchange *
 static json_t *check_fields(const struct admin_route *route, struct slice body, struct bytes *cause)
 {
     const char *const *names = route->fields != NULL ? route->fields : (const char *[]){NULL};
-    json_error_t error;
-    json_auto_t *given = json_loadb(body.bytes > 0 ? (const char *)body.data : "", body.bytes,
-                                    JSON_REJECT_DUPLICATES, &error);
-    if (!json_is_object(given)) {
-        /* The parser's other messages can quote a secret. */
-        bool repeats = given == NULL && json_error_code(&error) == json_error_duplicate_key;
-        bytes_append_text(cause, repeats                 ? error.text
-                                 : route->fields != NULL ? "the request body must be a JSON object"
-                                                         : "it takes no request body");
+    struct json_problem problem;
+    json_auto_t *given = json_text_parse_object(body, &problem);
+    if (given == NULL) {
+        if (route->fields != NULL)
+            bytes_append_format(cause, "the request body must be a JSON object: %s", problem.text);
+        else
+            bytes_append_text(cause, "it takes no request body");
         return NULL;
     }
     json_auto_t *fields = json_object();

@@ -3,6 +3,7 @@
 
 #include "admin_explain.h"
 #include "base/mem.h"
+#include "s3/json_text.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -75,13 +76,14 @@ static bool read_object(struct io *io, struct console_request *request, struct s
     if (err != OK)
         return console_refuse(io, request, 400, "cannot read the request: its body is incomplete");
     struct slice json = slice_skip(bytes_slice(&text), prefix.bytes);
+    struct json_problem problem = {.text = "the form has no field json"};
     if (slice_starts_with(bytes_slice(&text), prefix))
-        request->body =
-            json_loadb((const char *)json.data, json.bytes, JSON_REJECT_DUPLICATES, NULL);
+        request->body = json_text_parse_object(json, &problem);
     if (text.bytes > 0)
         explicit_bzero(text.data, text.bytes);
-    if (!json_is_object(request->body))
-        return console_refuse(io, request, 400, "cannot read the request: it is not a JSON object");
+    if (request->body == NULL)
+        return console_refuse(io, request, 400,
+                              "cannot read the request: it is not a JSON object: %s", problem.text);
     return true;
 }
 

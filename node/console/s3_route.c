@@ -16,9 +16,12 @@ static const char *build_target(const struct console_request *request, struct by
     struct slice bucket = slice_of(NULL, 0);
     struct slice key = slice_of(NULL, 0);
     uint32_t count = 0;
-    if (s3_uri_split_query(console_query(request), &arena, pairs, S3_QUERY_PAIRS_MAX, &count) !=
-        S3_OK)
-        return "the query is malformed";
+    enum s3_error error =
+        s3_uri_split_query(console_query(request), &arena, pairs, S3_QUERY_PAIRS_MAX, &count);
+    static_assert(S3_QUERY_PAIRS_MAX == 128, "the message names the limit");
+    if (error != S3_OK)
+        return error == S3_INVALID_ARGUMENT ? "the query has more than 128 parameters"
+                                            : "the query is malformed";
     for (uint32_t i = 0; i < count; i++) {
         struct slice *part = slice_equal_text(pairs[i].name, "bucket") ? &bucket
                              : slice_equal_text(pairs[i].name, "key")  ? &key

@@ -228,8 +228,12 @@ static bool read_query(struct request *request, struct slice text)
     struct s3_pair pairs[S3_QUERY_PAIRS_MAX];
     uint32_t count = 0;
     json_t *query = request->call.query = json_object();
-    if (!accept_s3(request, s3_uri_split_query(text, &arena, pairs, S3_QUERY_PAIRS_MAX, &count),
-                   NULL))
+    AUTO_VALUE(s3_failure) failure = {0};
+    enum s3_error error = s3_uri_split_query(text, &arena, pairs, S3_QUERY_PAIRS_MAX, &count);
+    if (error == S3_INVALID_ARGUMENT)
+        error = S3_FAIL_SAY(&failure, error, "The query has more than %d parameters.",
+                            S3_QUERY_PAIRS_MAX);
+    if (!accept_s3(request, error, &failure))
         return false;
     for (uint32_t i = 0; i < count; i++) {
         AUTO_STRING name = slice_to_text(pairs[i].name);

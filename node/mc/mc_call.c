@@ -9,6 +9,7 @@
 #include "gateway/cluster_dialect.h"
 #include "gateway/exchange_memory.h"
 #include "s3/date.h"
+#include "s3/json_text.h"
 #include "s3/uri.h"
 
 #include <openssl/crypto.h>
@@ -79,12 +80,12 @@ json_t *mc_unpack(struct mc_call *call, const char *format, ...)
 {
     json_error_t error;
     va_list arguments;
-    json_t *body =
-        json_loadb((const char *)call->text.data, call->text.bytes, JSON_REJECT_DUPLICATES, NULL);
+    struct json_problem problem;
+    json_t *body = json_text_parse_object(call->text, &problem);
     remove_nulls(body);
     va_start(arguments, format);
-    if (body == NULL) /* the parser's message could quote a secret */
-        MC_REFUSE(call, "cannot parse the request: it is not JSON, or it repeats a field");
+    if (body == NULL)
+        MC_REFUSE(call, "cannot parse the request: it is not a JSON object: %s", problem.text);
     else if (json_vunpack_ex(body, &error, JSON_STRICT, format, arguments) != 0)
         MC_REFUSE(call, "cannot parse the request: %s", error.text);
     va_end(arguments);

@@ -75,7 +75,10 @@ static enum err fail_syntax(struct builder *builder)
     AUTO_STRING context = parser->context == NULL ? mem_format("%s", "")
                                                   : mem_format(" %s from line %zu", parser->context,
                                                                parser->context_mark.line + 1);
-    AUTO_STRING cause = mem_format("invalid YAML: %s%s%s", problem, context, remedy);
+    AUTO_STRING column = parser->error == YAML_READER_ERROR
+                             ? mem_format("%s", "")
+                             : mem_format(" in column %zu", parser->problem_mark.column + 1);
+    AUTO_STRING cause = mem_format("invalid YAML%s: %s%s%s", column, problem, context, remedy);
     return fail(builder, line, cause);
 }
 

@@ -7,8 +7,8 @@
 #include "gcs_signed_url.h"
 #include "gcs_write.h"
 #include "gzip_reader.h"
-#include "json_text.h"
 #include "mime_reader.h"
+#include "s3/json_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

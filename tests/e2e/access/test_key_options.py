@@ -111,7 +111,7 @@ def test_the_command_sets_a_name_an_expiry_and_a_policy(site, data, tmp_path):
     user, host, file = site.user(allow("GetObject PutObject")), site.hosts[0], tmp_path / "policy.json"
     flags = ["key", "add", user.name, "--name", "größe", "--expires", "2999-01-01T00:00:00Z", "--policy", str(file)]
     assert "cannot read" in admin(host, *flags, status=1)
-    for text, status in (("", 2), ("null", 2), ("[]", 1), ("{}", 1)):
+    for text, status in (("", 2), ("null", 2), ("[]", 2), ("{}", 1)):
         file.write_text(text)
         admin(host, *flags, status=status)
     file.write_text(document(allow("GetObject")))

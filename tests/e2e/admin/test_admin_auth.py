@@ -357,6 +357,25 @@ def test_shale_admin_uses_tls_and_credentials(locked, tmp_path):
         assert done.returncode == 2 and "missing" in done.stderr
 
 
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("\ufeff# root\r\nexport access_key = {}\r\nsecret_key={} \r\n", None),
+        ('access_key="{}"\nsecret_key="{}"\n', "line 1 has quotes with the value of access_key"),
+        ("\naccess_key={}\nsecret_key='{}'\n", "line 3 has quotes with the value of secret_key"),
+        ("access_key={}\nsecret_key={} # new\n", "line 2 has a comment"),
+        ("access_key={}\nsecret_key=old\nsecret_key={}\n", "line 3 repeats secret_key"),
+        ("access_key={}\nsecret_key=\n{}\n", "line 2 has no value for secret_key"),
+    ],
+)
+def test_a_credentials_file_works_or_names_its_faulty_line(locked, tmp_path, text, cause):
+    file = tmp_path / "credentials"
+    file.write_text(text.format(ACCESS_KEY, SECRET_KEY))
+    done = shale_admin("--address", locked.address, "--ca", locked.authority.certificate, "--credentials", file, "user")
+    assert done.returncode == (2 if cause else 0), done
+    assert (cause or "") in done.stderr and SECRET_KEY not in done.stderr
+
+
 def test_shale_admin_rejects_a_certificate_that_it_cannot_verify(locked, tmp_path):
     other = Authority(tmp_path)
     for arguments, variables in (

@@ -221,6 +221,22 @@ def test_a_listing_has_all_pages_and_a_key_cannot_leave_the_target(new_server, t
     assert side.run("mc rb --force s/app && ! mc ls s/app").returncode == 0
 
 
+def test_keys_and_rules_do_not_act_on_the_terminal(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS)
+    key, shown = "ü\x1b[2J\n\x9b\u202e.txt", "ü?[2J???.txt"
+    side.environment["KEY"] = key
+    s3 = side.server.client()
+    s3.create_bucket(Bucket="app")
+    s3.put_object(Bucket="app", Key=key)
+    rule = RULE | {"Filter": {"Prefix": "a\n\x9b"}}
+    s3.put_bucket_lifecycle_configuration(Bucket="app", LifecycleConfiguration={"Rules": [rule]})
+    assert json.loads(side.run("mc ls --json s/app").stdout)["key"] == key
+    assert "Prefix=a?? " in side.run("mc ilm ls s/app").stdout
+    for command in "ls s/app", "find s/app", 'stat "s/app/$KEY"', "mirror s/app down", 'cat "s/app/no$KEY"':
+        done = side.run(f"mc {command} 2>&1")
+        assert shown in done.stdout and done.stdout.replace("\n", "").isprintable(), done
+
+
 @pytest.mark.parametrize("size", [16 << 20, (16 << 20) + 1])
 def test_a_large_stream_arrives_and_returns_intact(new_server, tmp_path, size):
     side = Side(new_server, tmp_path, OURS)
@@ -408,4 +424,4 @@ def test_keys_are_created_from_files_that_windows_saved(new_server, tmp_path):
         side.environment["MC_HOST_k"] = side.environment["URL"].replace("//", f"//{key}:a-secret-key@")
         assert side.run("mc cat k/app/page.html").stdout == "<p>"
         assert (side.run("mc pipe k/app/new").returncode == 0) == may_write
-    assert "repeated keys" in side.run("mc admin accesskey add s ann --policy twice.json").stderr
+    assert "duplicate object key" in side.run("mc admin accesskey add s ann --policy twice.json").stderr

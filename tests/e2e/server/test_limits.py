@@ -219,7 +219,6 @@ def test_an_oversized_request_names_the_limit(new_server):
     filler = ["a" * 8000] * 4
     room = 32768 - len(head(values=[*filler, ""]))
     cases = [  # what the Detail names, the code and message, the largest accepted request, and the smallest refused one
-        ("128 parameters", ("InvalidArgument", "Invalid Argument"), head(query(128)), head(query(129))),
         ("target exceeds the limit of 8192 bytes", bad_uri, head("/?a=" + "a" * 8188), head("/?a=" + "a" * 8189)),
         ("line exceeds the limit of 8192 bytes", too_large, head(values=["a" * 8186]), head(values=["a" * 8187])),
         ("100 headers", too_large, head(values="a" * 99), head(values="a" * 100)),
@@ -238,6 +237,9 @@ def test_an_oversized_request_names_the_limit(new_server):
         response = send(refused)
         assert (response.status, response.code, response.text("Message")) == (400, *error)
         assert detail in response.text("Detail")
+    assert send(head(query(128))).code == "AccessDenied"
+    response = send(head(query(129)))
+    assert (response.code, response.text("Message")) == ("InvalidArgument", "The query has more than 128 parameters.")
 
 
 # Space

@@ -44,6 +44,7 @@ static void bad_pairs_are_refused_with_their_reason(void **state)
     AUTO_STRING cut_certificate = mem_format("%.100s", one.certificate);
     AUTO_STRING cut_key = mem_format("%.60s", one.key);
     AUTO_STRING both = mem_format("%s%s", one.key, one.certificate);
+    AUTO_STRING reversed = mem_format("%s%s", two.certificate, one.certificate);
     AUTO_STRING legacy = mem_format("-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n"
                                     "DEK-Info: AES-128-CBC,00\n\nAAAA\n"
                                     "-----END EC PRIVATE KEY-----\n");
@@ -64,6 +65,7 @@ static void bad_pairs_are_refused_with_their_reason(void **state)
         {"encrypted key", one.certificate, one.key_encrypted, "encrypted"},
         {"key encrypted in the old way", one.certificate, legacy, "encrypted"},
         {"the key of another", one.certificate, two.key, "does not match"},
+        {"the leaf last", reversed, one.key, "wrong order"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         AUTO(certificate) certificate = NULL;

@@ -1,6 +1,7 @@
 /* See expiry_scan.h. */
 #include "expiry_scan.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "gateway/gateway.h"
@@ -12,6 +13,7 @@
 #include <inttypes.h>
 
 enum { PAGE_ENTRIES = 500, CALLS_MAX = 64 /* in flight */ };
+static_assert((int)LIFECYCLE_NEWER_MAX <= (int)EXPIRE_NEWER_MAX);
 
 /* What the versions listed so far say about the older versions of the same key. */
 struct key_state {
@@ -19,13 +21,16 @@ struct key_state {
     uint64_t successor_stamp, successor_ms; /* the oldest version so far that remains */
     uint32_t newer;                         /* noncurrent versions so far that remain */
     bool has_lone_marker; /* nothing remains so far but the latest version, a delete marker */
-    bool marker_has_id;
+    bool latest_has_id;
+    /* If its kind is set, all versions expire, and this deletes the latest. Both lack the key. */
+    struct expire_request whole_key;
+    struct lifecycle_object latest;
 };
 
 struct deletion {
     struct expire_request request;
-    uint8_t *key; /* what the request points to */
-    bool has_id;  /* of the version */
+    uint8_t *key;           /* what the request points to */
+    bool has_id, is_marker; /* of the version */
     enum err err;
     bool is_postponed; /* its event did not fit into its queue */
 };
@@ -207,6 +212,7 @@ static void expire(struct scan *scan, const struct expire_request *request,
     *deletion = (struct deletion){.request = *request,
                                   .key = mem_copy(request->key.data, request->key.bytes),
                                   .has_id = has_id,
+                                  .is_marker = object->is_marker,
                                   .err = ERR_CANCELED};
     deletion->request.key.data = deletion->key;
     deletion->request.bucket_id = scan->options.bucket->id;
@@ -277,9 +283,9 @@ static void log_deletions(struct io *io, const struct scan *scan)
             .action = kind == EXPIRE_CURRENT ? LOGGED_DELETE : LOGGED_DELETE_VERSION,
             .key = deletion->request.key,
             .version = {deletion->has_id || kind != EXPIRE_CURRENT, deletion->has_id,
-                        kind == EXPIRE_MARKER, deletion->request.stamp},
+                        deletion->is_marker, deletion->request.stamp},
             .error = is_in_doubt ? s3_error_code(S3_INTERNAL_ERROR) : NULL};
-        if ((deletion->err == OK || is_in_doubt) && kind < EXPIRE_UPLOAD)
+        if ((deletion->err == OK || is_in_doubt) && expire_is_of_version(kind))
             object_changes_add(&record.changes, change);
     }
     if (record.changes.count > 0) {
@@ -345,17 +351,46 @@ static void finish_key(struct scan *scan)
 {
     struct key_state state = scan->state;
     struct lifecycle_object marker = {.key = key_bound_position(&scan->key).key,
-                                      .modified_ms = state.successor_ms};
+                                      .modified_ms = state.successor_ms,
+                                      .is_marker = true};
     scan->state = (struct key_state){.is_known = false};
+    if (state.whole_key.kind == EXPIRE_WITH_KEY) {
+        state.whole_key.key = state.latest.key = marker.key;
+        return expire(scan, &state.whole_key, &state.latest, state.latest_has_id);
+    }
     if (!state.has_lone_marker || scan->options.pool != NULL)
         return;
     struct expire_request request = {
         .kind = EXPIRE_MARKER, .key = marker.key, .stamp = state.successor_stamp};
     if (lifecycle_ends_marker(scan->options.rules, &marker, scan->options.schedule->day_ms,
                               scan->now_ms))
-        expire(scan, &request, &marker, state.marker_has_id);
+        expire(scan, &request, &marker, state.latest_has_id);
     else
         note_next(scan, &marker, &(struct lifecycle_age){.since_ms = marker.modified_ms});
+}
+
+/* The older versions are deleted as they are listed, and the latest one after them. */
+static void begin_whole_key(struct scan *scan, const struct lifecycle_object *latest,
+                            const struct expire_request *request)
+{
+    scan->state.whole_key = (struct expire_request){.kind = EXPIRE_WITH_KEY,
+                                                    .stamp = request->stamp,
+                                                    .successor_stamp = request->stamp,
+                                                    .checks_tags = request->checks_tags,
+                                                    .tags_hash = request->tags_hash};
+    scan->state.latest = (struct lifecycle_object){
+        .bytes = latest->bytes, .modified_ms = latest->modified_ms, .is_marker = latest->is_marker};
+}
+
+static void visit_latest_marker(struct scan *scan, const struct lifecycle_object *marker,
+                                const struct expire_request *request)
+{
+    uint64_t due_ms =
+        lifecycle_deleted_expires_ms(scan->options.rules, marker, scan->options.schedule->day_ms);
+    if (due_ms != 0 && due_ms <= scan->now_ms)
+        begin_whole_key(scan, marker, request);
+    else if (due_ms != 0 && scan->options.pool == NULL)
+        note_due(scan, due_ms);
 }
 
 static enum err visit_latest(struct io *io, struct scan *scan, const struct list_entry *entry,
@@ -367,17 +402,22 @@ static enum err visit_latest(struct io *io, struct scan *scan, const struct list
         .successor_stamp = entry->stamp,
         .successor_ms = entry->modified_ms,
         .has_lone_marker = entry->is_marker,
-        .marker_has_id = entry->has_id,
+        .latest_has_id = entry->has_id,
     };
-    if (entry->is_marker)
+    if (entry->is_marker) {
+        visit_latest_marker(scan, object, request);
         return OK;
+    }
     const struct lifecycle_rule *rule = NULL;
     uint64_t due_ms =
         lifecycle_expires_ms(scan->options.rules, object, scan->options.schedule->day_ms, &rule);
     if (due_ms == 0 || due_ms > scan->now_ms)
         return keep_version(io, scan, entry, object, request);
     request->kind = EXPIRE_CURRENT;
-    expire(scan, request, object, entry->has_id);
+    if (rule->all_versions)
+        begin_whole_key(scan, object, request);
+    else
+        expire(scan, request, object, entry->has_id);
     return OK;
 }
 
@@ -386,18 +426,26 @@ static enum err visit_noncurrent(struct io *io, struct scan *scan, const struct 
                                  struct expire_request *request)
 {
     struct key_state *state = &scan->state;
-    bool is_due =
+    if (state->whole_key.kind == EXPIRE_WITH_KEY) {
+        *request = state->whole_key;
+        request->key = entry->key;
+        request->stamp = entry->stamp;
+        expire(scan, request, object, entry->has_id);
+        return OK;
+    }
+    const struct lifecycle_rule *due =
         lifecycle_ends_noncurrent(scan->options.rules, object, state->successor_ms, state->newer,
                                   scan->options.schedule->day_ms, scan->now_ms);
-    if (is_due && !object_lock_holds(&entry->lock, scan->now_ms)) {
+    if (due != NULL && !object_lock_holds(&entry->lock, scan->now_ms)) {
         request->kind = EXPIRE_NONCURRENT;
         request->successor_stamp = state->successor_stamp;
-        request->newer_min = state->newer < EXPIRE_NEWER_MAX ? state->newer : EXPIRE_NEWER_MAX;
+        request->newer_min =
+            MAX(due->newer_noncurrent, MIN(state->newer, (uint32_t)EXPIRE_NEWER_USUAL_MAX));
         expire(scan, request, object, entry->has_id);
         return OK;
     }
     /* The release of a legal hold is a change, but the end of a retention period is not. */
-    if (is_due && !entry->lock.hold && scan->options.pool == NULL)
+    if (due != NULL && !entry->lock.hold && scan->options.pool == NULL)
         note_due(scan, entry->lock.until_ms);
     TRY(keep_version(io, scan, entry, object, request));
     state->successor_stamp = entry->stamp;
@@ -423,10 +471,11 @@ static enum err visit_version(struct io *io, struct scan *scan, uint32_t index, 
     const struct list_entry *entry = &scan->page->entries[index];
     if (entry->is_latest)
         finish_key(scan);
-    struct lifecycle_object object = {
-        .key = entry->key,
-        .bytes = entry->bytes,
-        .modified_ms = version_created_ms(entry->modified_ms, entry->renamed_ms)};
+    struct lifecycle_object object = {.key = entry->key,
+                                      .bytes = entry->bytes,
+                                      .modified_ms =
+                                          version_created_ms(entry->modified_ms, entry->renamed_ms),
+                                      .is_marker = entry->is_marker};
     struct expire_request request = {
         .key = entry->key, .stamp = entry->stamp, .checks_tags = needs_tags && !entry->is_marker};
     if ((!entry->is_latest && !scan->state.is_known) ||

@@ -2,14 +2,23 @@
 #include "meta/expire.h"
 
 #include "calls.h"
+#include "meta/features.h"
 
 #include <assert.h>
+
+static enum err require_level(struct io *io, struct meta_client *client,
+                              const struct expire_request *request)
+{
+    assert(request->newer_min <= EXPIRE_NEWER_MAX);
+    bool is_new = request->kind == EXPIRE_WITH_KEY || request->newer_min > EXPIRE_NEWER_USUAL_MAX;
+    return is_new ? client_require_level(io, client, FEATURE_LEVEL_15) : OK;
+}
 
 enum err meta_expire(struct io *io, struct meta_client *client,
                      const struct expire_request *request)
 {
     assert(request->key.bytes > 0); /* it comes from a listing */
-    assert(request->newer_min <= EXPIRE_NEWER_MAX);
+    TRY(require_level(io, client, request));
     struct command command = {.type = COMMAND_EXPIRE, .expire = *request};
     return client_command(io, client, &command);
 }
@@ -34,6 +43,7 @@ enum err meta_relocate(struct io *io, struct meta_client *client,
     assert(relocation->reason.key.bytes > 0);
     assert(relocation->reason.kind <= EXPIRE_NONCURRENT);
     assert(relocation->block_count <= META_OBJECT_BLOCKS_MAX);
+    TRY(require_level(io, client, &relocation->reason));
     struct command command = {.type = COMMAND_RELOCATE, .relocate = *relocation};
     return client_command(io, client, &command);
 }

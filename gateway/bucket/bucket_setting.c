@@ -208,6 +208,41 @@ static enum err check_slashes(struct io *io, struct meta_client *meta,
     return OK;
 }
 
+static enum err check_lifecycle(struct io *io, struct meta_client *meta,
+                                const struct setting_change *change,
+                                const struct setting_conflict **conflict)
+{
+    static const struct setting_conflict early = {
+        "a lifecycle rule uses an extension of MinIO, which needs feature level 15; finish the "
+        "upgrade",
+        S3_NOT_IMPLEMENTED,
+        "A lifecycle rule uses an extension of MinIO, which needs feature level 15. Finish the "
+        "upgrade of the cluster first."};
+    static const struct setting_conflict locked = {
+        "the bucket has object lock, which rules out ExpiredObjectAllVersions and "
+        "DelMarkerExpiration",
+        S3_INVALID_ARGUMENT,
+        "ExpiredObjectAllVersions and DelMarkerExpiration cannot be used in a bucket with Object "
+        "Lock. Use NoncurrentVersionExpiration instead."};
+    AUTO(lifecycle) lifecycle = NULL;
+    AUTO_VALUE(bytes) lock = {0};
+    uint32_t level = 0;
+    if (change->value.bytes == 0)
+        return OK;
+    if (lifecycle_load(change->value, &lifecycle) != S3_OK)
+        return FAIL(ERR_INVALID, "invalid lifecycle rules bucket=%s", change->bucket->name);
+    if (!lifecycle_is_extended(lifecycle))
+        return OK;
+    TRY(meta_feature_level(io, meta, &level));
+    if (lifecycle_deletes_keys(lifecycle))
+        TRY(read_other(io, meta, change, BUCKET_CONFIG_OBJECT_LOCK, &lock));
+    if (level < FEATURE_LEVEL_15)
+        *conflict = &early;
+    else if (lock.bytes > 0)
+        *conflict = &locked;
+    return OK;
+}
+
 /* --- the tables --- */
 
 #define DOCUMENT(kind, function) .body_kind = (kind), .encode = (function)
@@ -221,6 +256,7 @@ const struct setting_validator SETTING_VALIDATORS[BUCKET_CONFIG_KIND_MAX + 1] = 
                                    .find_conflict = check_object_lock},
     [BUCKET_CONFIG_ENCRYPTION] = {DOCUMENT(BODY_ENCRYPTION, encode_encryption)},
     [BUCKET_CONFIG_SLASHES] = {.find_conflict = check_slashes},
+    [BUCKET_CONFIG_LIFECYCLE] = {.find_conflict = check_lifecycle},
     [BUCKET_CONFIG_TAGS] = {DOCUMENT(BODY_TAGGING, encode_tags)},
     [BUCKET_CONFIG_CORS] = {DOCUMENT(BODY_CORS, encode_cors)},
     [BUCKET_CONFIG_WEBSITE] = {DOCUMENT(BODY_WEBSITE, encode_website)},

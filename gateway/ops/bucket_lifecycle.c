@@ -91,10 +91,12 @@ static enum s3_error check_targets(struct io *io, struct context *context,
             continue;
         enum err err = meta_class_find(io, context->gateway->options.meta, name, &id);
         if (err == ERR_NOT_FOUND || (err == OK && id < STORAGE_CLASS_CUSTOM_MIN))
-            return S3_FAIL_SAY(&context->failure, S3_MALFORMED_XML,
-                               "The StorageClass of a transition must be STANDARD_IA, "
-                               "INTELLIGENT_TIERING, ONEZONE_IA, GLACIER_IR, GLACIER, DEEP_ARCHIVE "
-                               "or a class that an administrator has added.");
+            return S3_FAIL_SAY(
+                &context->failure, S3_MALFORMED_XML,
+                "The StorageClass of a transition is \"%.*s\", but must be STANDARD_IA, "
+                "INTELLIGENT_TIERING, ONEZONE_IA, GLACIER_IR, GLACIER, DEEP_ARCHIVE "
+                "or a class that an administrator has added with `shale admin classes set`.",
+                SLICE_PRINT(slice_first(name, 2 * STORAGE_CLASS_NAME_BYTES_MAX)));
         TRY(s3_error_from(err, "storage class lookup"));
     }
     return S3_OK;
@@ -111,8 +113,11 @@ static enum s3_error prepare_rules(struct io *io, struct context *context,
                            "The " MINIMUM_HEADER " header must be %s or %s.", minimum_name(false),
                            minimum_name(true));
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
-        TRY(check_targets(io, context, &lifecycle->rules[i].transitions));
-        TRY(check_targets(io, context, &lifecycle->rules[i].noncurrent_transitions));
+        const struct lifecycle_rule *rule = &lifecycle->rules[i];
+        enum s3_error error = check_targets(io, context, &rule->transitions);
+        if (error == S3_OK)
+            error = check_targets(io, context, &rule->noncurrent_transitions);
+        TRY(error == S3_MALFORMED_XML ? lifecycle_blame(rule, i, error, &context->failure) : error);
     }
     lifecycle->minimum_varies = varies;
     return S3_OK;
@@ -125,12 +130,15 @@ enum s3_error op_put_bucket_lifecycle(struct io *io, struct context *context)
     AUTO(lifecycle) lifecycle = NULL;
     struct slice text;
     TRY(text_body_read(io, context, LIFECYCLE_BYTES_MAX, S3_MALFORMED_XML, &body, &text));
-    TRY(lifecycle_parse(text, &context->failure, &lifecycle));
+    TRY(lifecycle_parse_request(text, &context->failure, &lifecycle));
     TRY(prepare_rules(io, context, lifecycle));
     AUTO_VALUE(bytes) rules = {.max = LIFECYCLE_BYTES_MAX + lifecycle->minimum_varies};
     lifecycle_store(lifecycle, &rules);
     if (rules.overflow)
-        return S3_FAIL(S3_MALFORMED_XML, "lifecycle rules are too long");
+        return S3_FAIL_SAY(&context->failure, S3_MALFORMED_XML,
+                           "The lifecycle rules take more than %d bytes as they are stored; "
+                           "combine or remove some.",
+                           LIFECYCLE_BYTES_MAX);
     TRY(bucket_request_configure(io, context, BUCKET_CONFIG_LIFECYCLE, bytes_slice(&rules)));
     exchange_header_text(context->exchange, MINIMUM_HEADER,
                          minimum_name(lifecycle->minimum_varies));

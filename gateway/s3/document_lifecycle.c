@@ -8,7 +8,8 @@
 #include <assert.h>
 
 /* Hosts of format version 4 cannot read longer texts in stored rules. */
-enum { DAYS_MAX = 36500, NEWER_MAX = 100, TEXT_BYTES_MAX = 2 << 10 };
+enum { TEXT_BYTES_MAX = 2 << 10 };
+enum { SHOWN_BYTES_MAX = 40 }; /* of a wrong value */
 #define DAY_MS UINT64_C(86400000)
 
 enum {
@@ -39,6 +40,8 @@ enum {
     NEWER,
     UPLOADS,
     UPLOAD_DAYS,
+    DELETED,
+    DELETED_DAYS,
     /* From here on, transitions. */
     MOVE,
     MOVE_DAYS,
@@ -89,7 +92,9 @@ static const struct element elements[] = {
     {OLD_MOVE, "StorageClass", OLD_MOVE_CLASS, true, false},
     /* Extensions of MinIO. */
     {EXPIRATION, "ExpiredObjectAllVersions", ALL_VERSIONS, true, false},
-    UNIMPLEMENTED_ELEMENT(RULE, "DelMarkerExpiration"),
+    {RULE, "DelMarkerExpiration", DELETED, false, false},
+    {DELETED, "Days", DELETED_DAYS, true, false},
+    {NONCURRENT, "MaxNoncurrentVersions", NEWER, true, false}, /* as it stored that in 2021 */
     UNIMPLEMENTED_ELEMENT(RULE, "AllVersionsExpiration"),
 };
 
@@ -119,15 +124,16 @@ static uint64_t number_of(struct body_parser *parser, struct slice text, uint64_
     uint64_t number = 0;
     if (text_parse_u64(text, max, &number) != OK)
         body_fail(parser, S3_FAIL_SAY(parser->failure, S3_INVALID_ARGUMENT,
-                                      "'%s' must be a number up to %llu", parser->name,
-                                      (unsigned long long)max));
+                                      "'%s' must be a number from 0 to %llu, not \"%.*s\"",
+                                      parser->name, (unsigned long long)max,
+                                      SLICE_PRINT(slice_first(text, SHOWN_BYTES_MAX))));
     return number;
 }
 
 static void set_days(struct body_parser *parser, struct slice text, const char *action,
                      uint32_t *out)
 {
-    *out = (uint32_t)number_of(parser, text, DAYS_MAX);
+    *out = (uint32_t)number_of(parser, text, LIFECYCLE_DAYS_MAX);
     if (parser->error == S3_OK && *out == 0)
         body_fail(parser, S3_FAIL_SAY(parser->failure, S3_INVALID_ARGUMENT,
                                       "'%s' for %s action must be a positive integer", parser->name,
@@ -136,16 +142,26 @@ static void set_days(struct body_parser *parser, struct slice text, const char *
 
 static void set_date(struct body_parser *parser, struct slice text, uint64_t *out_ms)
 {
-    if (!s3_date_parse_extended(text, out_ms) || *out_ms % DAY_MS != 0 || *out_ms == 0)
-        body_fail(parser, S3_FAIL_SAY(parser->failure, S3_INVALID_ARGUMENT,
-                                      "'Date' must be at midnight GMT"));
+    const char *need = !s3_date_parse_extended(text, out_ms)
+                           ? "in ISO 8601 format, with a T before the time and a zone after it"
+                       : *out_ms % DAY_MS != 0 ? "at midnight GMT"
+                       : *out_ms == 0          ? "later than 1970-01-01"
+                                               : NULL;
+    if (need != NULL)
+        body_fail(parser,
+                  S3_FAIL_SAY(parser->failure, S3_INVALID_ARGUMENT,
+                              "'Date' must be %s, such as 2030-01-31T00:00:00Z, not \"%.*s\"", need,
+                              SLICE_PRINT(slice_first(text, SHOWN_BYTES_MAX))));
 }
 
-static void set_newer(struct body_parser *parser, struct slice text, uint32_t *out)
+/* MinIO's clients add a Filter to a rule that has a Prefix of its own. An empty prefix in either
+ * place must not widen the rule. */
+static void set_prefix(struct body_parser *parser, struct slice text, struct lifecycle_rule *rule)
 {
-    *out = (uint32_t)number_of(parser, text, NEWER_MAX);
-    if (*out == 0)
-        body_malformed(parser, "NewerNoncurrentVersions must be at least 1");
+    if (text.bytes > 0 && rule->prefix.bytes > 0)
+        body_malformed(parser, "Rule has more than one Prefix");
+    else if (text.bytes > 0)
+        set_text(parser, text, &rule->prefix);
 }
 
 static void take_transition_text(struct body_parser *parser, unsigned node, struct slice text)
@@ -153,11 +169,11 @@ static void take_transition_text(struct body_parser *parser, unsigned node, stru
     struct lifecycle_transitions *list = transitions_of(parser, node);
     struct lifecycle_transition *transition = &list->items[list->count - 1];
     if (node == MOVE_DAYS || node == OLD_MOVE_DAYS)
-        transition->days = (uint32_t)number_of(parser, text, DAYS_MAX);
+        transition->days = (uint32_t)number_of(parser, text, LIFECYCLE_DAYS_MAX);
     else if (node == MOVE_DATE)
         set_date(parser, text, &transition->date_ms);
     else if (node == OLD_MOVE_NEWER)
-        set_newer(parser, text, &transition->newer_noncurrent);
+        transition->newer_noncurrent = (uint32_t)number_of(parser, text, LIFECYCLE_NEWER_MAX);
     else
         set_text(parser, text, &transition->storage_class);
 }
@@ -174,11 +190,14 @@ static void take_action_text(struct body_parser *parser, unsigned node, struct s
         rule->has_marker = true;
         return body_set_bool(parser, text, &rule->lone_markers);
     case ALL_VERSIONS:
-        return body_require_false(parser, text);
+        return body_set_bool(parser, text, &rule->all_versions);
     case NONCURRENT_DAYS:
         return set_days(parser, text, "NoncurrentVersionExpiration", &rule->noncurrent_days);
     case NEWER:
-        return set_newer(parser, text, &rule->newer_noncurrent);
+        rule->newer_noncurrent = (uint32_t)number_of(parser, text, LIFECYCLE_NEWER_MAX);
+        return;
+    case DELETED_DAYS:
+        return set_days(parser, text, "DelMarkerExpiration", &rule->deleted_days);
     default: /* the table has no other texts */
         assert(node == UPLOAD_DAYS);
         return set_days(parser, text, "AbortIncompleteMultipartUpload", &rule->upload_days);
@@ -199,7 +218,7 @@ static void take_text(struct body_parser *parser, unsigned node, struct slice te
     case RULE_PREFIX:
     case PREFIX:
     case AND_PREFIX:
-        return set_text(parser, text, &rule->prefix);
+        return set_prefix(parser, text, rule);
     case KEY:
         return set_text(parser, text, &rule->tags[rule->tag_count - 1].key);
     case VALUE:
@@ -273,6 +292,19 @@ static void end_expiration(struct body_parser *parser, const struct lifecycle_ru
     if (ways > 1 || (ways == 0 && !rule->has_marker))
         body_malformed(parser,
                        "Expiration needs exactly one of Days, Date and ExpiredObjectDeleteMarker");
+    if (rule->all_versions && rule->days == 0)
+        body_malformed(parser, "ExpiredObjectAllVersions needs Days");
+}
+
+/* MinIO's Go SDK leaves out a number of days that is 0. */
+static void end_transition(struct body_parser *parser, unsigned node)
+{
+    const struct lifecycle_transitions *list = transitions_of(parser, node);
+    const struct lifecycle_transition *transition = &list->items[list->count - 1];
+    if (transition->days != 0 && transition->date_ms != 0)
+        body_malformed(parser, "Transition cannot have both Days and Date");
+    if (transition->storage_class.bytes == 0)
+        body_malformed(parser, "%s without StorageClass", parser->name);
 }
 
 static enum s3_error check_rule(const struct body_parser *parser, const struct lifecycle_rule *rule)
@@ -282,26 +314,30 @@ static enum s3_error check_rule(const struct body_parser *parser, const struct l
                            "ID length should not exceed allowed limit of 255");
     if (!body_has_seen(parser, EXPIRATION) && !body_has_seen(parser, NONCURRENT) &&
         !body_has_seen(parser, UPLOADS) && !body_has_seen(parser, MOVE) &&
-        !body_has_seen(parser, OLD_MOVE))
+        !body_has_seen(parser, OLD_MOVE) && !body_has_seen(parser, DELETED))
         return S3_FAIL_SAY(parser->failure, S3_INVALID_REQUEST,
                            "At least one action needs to be specified in a rule.");
     bool needs_object = rule->tag_count > 0 || rule->has_greater || rule->has_less;
-    if (needs_object && (rule->upload_days != 0 || rule->lone_markers))
+    if (needs_object && rule->upload_days != 0)
+        return S3_FAIL_SAY(
+            parser->failure, S3_INVALID_REQUEST,
+            "AbortIncompleteMultipartUpload cannot be combined with a tag or size filter.");
+    if (rule->tag_count > 0 && rule->deleted_days != 0)
         return S3_FAIL_SAY(parser->failure, S3_INVALID_REQUEST,
-                           "AbortIncompleteMultipartUpload and ExpiredObjectDeleteMarker cannot be "
-                           "combined with a tag or size filter.");
+                           "DelMarkerExpiration cannot be combined with a tag filter, because "
+                           "delete markers have no tags.");
     return lifecycle_check_transitions(rule, parser->failure);
 }
 
 static void end_rule(struct body_parser *parser, struct lifecycle_rule *rule)
 {
-    rule->is_old = body_has_seen(parser, RULE_PREFIX);
-    body_require(parser, STATUS, "Rule without Status");
     /* A rule with neither applies to all objects, and is stored with an empty Filter. */
-    if (rule->is_old && body_has_seen(parser, FILTER))
-        body_malformed(parser, "Rule cannot have both Filter and Prefix");
+    rule->is_old = body_has_seen(parser, RULE_PREFIX) && !body_has_seen(parser, FILTER);
+    body_require(parser, STATUS, "Rule without Status");
     if (parser->error == S3_OK)
         body_check(parser, check_rule(parser, rule));
+    /* After an error, this is the index of the rule that has it. */
+    parser->body.lifecycle.rule_count += parser->error == S3_OK;
 }
 
 static void end(struct body_parser *parser, unsigned node)
@@ -318,36 +354,28 @@ static void end(struct body_parser *parser, unsigned node)
     case EXPIRATION:
         return end_expiration(parser, last_rule(parser));
     case NONCURRENT:
-        if (body_has_seen(parser, NEWER))
-            return;
-        return body_require(
-            parser, NONCURRENT_DAYS,
-            "NoncurrentVersionExpiration without NoncurrentDays or NewerNoncurrentVersions");
+        if (last_rule(parser)->noncurrent_days == 0 && last_rule(parser)->newer_noncurrent == 0)
+            body_malformed(parser, "NoncurrentVersionExpiration needs NoncurrentDays or "
+                                   "NewerNoncurrentVersions above 0");
+        return;
+    case DELETED:
+        return body_require(parser, DELETED_DAYS, "DelMarkerExpiration without Days");
     case UPLOADS:
         return body_require(parser, UPLOAD_DAYS,
                             "AbortIncompleteMultipartUpload without DaysAfterInitiation");
     case MOVE:
-        if (body_has_seen(parser, MOVE_DAYS) == body_has_seen(parser, MOVE_DATE))
-            return body_malformed(parser, "Transition needs exactly one of Days and Date");
-        return body_require(parser, MOVE_CLASS, "Transition without StorageClass");
     case OLD_MOVE:
-        if (!body_has_seen(parser, OLD_MOVE_NEWER))
-            body_require(
-                parser, OLD_MOVE_DAYS,
-                "NoncurrentVersionTransition without NoncurrentDays or NewerNoncurrentVersions");
-        return body_require(parser, OLD_MOVE_CLASS,
-                            "NoncurrentVersionTransition without StorageClass");
+        return end_transition(parser, node);
     default: /* the table has no other containers */
         assert(node == TAG || node == AND_TAG);
-        body_require(parser, KEY, "Tag without Key");
-        body_require(parser, VALUE, "Tag without Value");
+        body_require(parser, KEY, "Tag without Key"); /* MinIO's Go SDK omits an empty Value */
     }
 }
 
 static void complete(struct body_parser *parser)
 {
-    parser->body.lifecycle =
-        (struct body_lifecycle){.rule_count = parser->item_count, .rules = parser->items};
+    assert(parser->body.lifecycle.rule_count == parser->item_count);
+    parser->body.lifecycle.rules = parser->items;
 }
 
 const struct document document_lifecycle = {

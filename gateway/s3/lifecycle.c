@@ -1,7 +1,9 @@
 /* Evaluates lifecycle rules. See s3/lifecycle.h. */
 #include "s3/lifecycle.h"
 
+#include "base/compare.h"
 #include "lifecycle_rule.h"
+#include "s3/date.h"
 
 static bool has_tag(struct slice encoded, const struct tag *wanted)
 {
@@ -18,9 +20,10 @@ static bool has_tag(struct slice encoded, const struct tag *wanted)
 bool lifecycle_rule_matches(const struct lifecycle_rule *rule,
                             const struct lifecycle_object *object)
 {
-    if (!rule->enabled || !slice_starts_with(object->key, rule->prefix) ||
-        (rule->has_greater && object->bytes <= rule->greater) ||
-        (rule->has_less && object->bytes >= rule->less))
+    if (!rule->enabled || !slice_starts_with(object->key, rule->prefix))
+        return false;
+    if (!object->is_marker && ((rule->has_greater && object->bytes <= rule->greater) ||
+                               (rule->has_less && object->bytes >= rule->less)))
         return false;
     for (uint32_t i = 0; i < rule->tag_count; i++)
         if (!has_tag(object->tags, &rule->tags[i]))
@@ -31,13 +34,21 @@ bool lifecycle_rule_matches(const struct lifecycle_rule *rule,
 uint64_t lifecycle_due_ms(uint64_t since_ms, uint32_t days, uint64_t day_ms)
 {
     uint64_t ms = since_ms + days * day_ms;
-    return ms % day_ms == 0 ? ms : ms + day_ms - ms % day_ms;
+    return MIN(ms % day_ms == 0 ? ms : ms + day_ms - ms % day_ms, S3_DATE_MS_MAX);
 }
 
 bool lifecycle_needs_tags(const struct lifecycle *lifecycle)
 {
     for (uint32_t i = 0; i < lifecycle->rule_count; i++)
         if (lifecycle->rules[i].enabled && lifecycle->rules[i].tag_count > 0)
+            return true;
+    return false;
+}
+
+bool lifecycle_deletes_keys(const struct lifecycle *lifecycle)
+{
+    for (uint32_t i = 0; i < lifecycle->rule_count; i++)
+        if (lifecycle->rules[i].all_versions || lifecycle->rules[i].deleted_days != 0)
             return true;
     return false;
 }
@@ -51,8 +62,8 @@ uint64_t lifecycle_expires_ms(const struct lifecycle *lifecycle,
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
         uint64_t ms = rule->days != 0 ? lifecycle_due_ms(object->modified_ms, rule->days, day_ms)
                                       : rule->date_ms;
-        if (ms == 0 || !lifecycle_rule_matches(rule, object) ||
-            (soonest_ms != 0 && ms >= soonest_ms))
+        bool wins = soonest_ms == 0 || ms < soonest_ms || (ms == soonest_ms && rule->all_versions);
+        if (ms == 0 || !wins || !lifecycle_rule_matches(rule, object))
             continue;
         soonest_ms = ms;
         *out_rule = rule;
@@ -60,9 +71,23 @@ uint64_t lifecycle_expires_ms(const struct lifecycle *lifecycle,
     return soonest_ms;
 }
 
-bool lifecycle_ends_noncurrent(const struct lifecycle *lifecycle,
-                               const struct lifecycle_object *object, uint64_t since_ms,
-                               uint32_t newer, uint64_t day_ms, uint64_t now_ms)
+uint64_t lifecycle_deleted_expires_ms(const struct lifecycle *lifecycle,
+                                      const struct lifecycle_object *marker, uint64_t day_ms)
+{
+    uint32_t days = 0;
+    for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
+        const struct lifecycle_rule *rule = &lifecycle->rules[i];
+        if (rule->deleted_days != 0 && (days == 0 || rule->deleted_days < days) &&
+            lifecycle_rule_matches(rule, marker))
+            days = rule->deleted_days;
+    }
+    return days != 0 ? lifecycle_due_ms(marker->modified_ms, days, day_ms) : 0;
+}
+
+const struct lifecycle_rule *lifecycle_ends_noncurrent(const struct lifecycle *lifecycle,
+                                                       const struct lifecycle_object *object,
+                                                       uint64_t since_ms, uint32_t newer,
+                                                       uint64_t day_ms, uint64_t now_ms)
 {
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
@@ -71,9 +96,9 @@ bool lifecycle_ends_noncurrent(const struct lifecycle *lifecycle,
                           ? lifecycle_due_ms(since_ms, rule->noncurrent_days, day_ms) <= now_ms
                           : rule->newer_noncurrent != 0;
         if (is_due && newer >= rule->newer_noncurrent && lifecycle_rule_matches(rule, object))
-            return true;
+            return rule;
     }
-    return false;
+    return NULL;
 }
 
 bool lifecycle_ends_marker(const struct lifecycle *lifecycle, const struct lifecycle_object *marker,

@@ -2,7 +2,8 @@
 #include "s3/lifecycle.h"
 
 #include "base/mem.h"
-#include "s3/body.h"
+#include "document.h"
+#include "lifecycle_rule.h"
 #include "s3/date.h"
 #include "s3/xml.h"
 
@@ -12,6 +13,9 @@
 enum {
     GENERATED_ID_BYTES_MAX = 16,
     MINIMUM_VARIES_MARKER = 1, /* no XML document starts with this byte */
+    /* The limits below feature level 15. */
+    PLAIN_DAYS_MAX = 36500,
+    PLAIN_NEWER_MAX = 100,
 };
 
 void lifecycle_free(struct lifecycle *lifecycle)
@@ -85,8 +89,10 @@ static enum s3_error name_rules(struct lifecycle *lifecycle, struct s3_failure *
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
         struct slice *id = &lifecycle->rules[i].id;
         if (id->bytes > 0 && has_id(lifecycle, i, *id))
-            return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
-                               "Rule ID must be unique. Found same ID for more than one rule");
+            return S3_FAIL_SAY(
+                failure, S3_INVALID_ARGUMENT,
+                "Rule ID must be unique. Found same ID for more than one rule: \"%.*s\"",
+                SLICE_PRINT(*id));
         if (id->bytes > 0)
             continue;
         char name[GENERATED_ID_BYTES_MAX];
@@ -100,10 +106,9 @@ static enum s3_error name_rules(struct lifecycle *lifecycle, struct s3_failure *
     return S3_OK;
 }
 
-enum s3_error lifecycle_parse(struct slice document, struct s3_failure *failure,
-                              struct lifecycle **out_lifecycle)
+static enum s3_error read_rules(struct body_parser *parser, struct slice document,
+                                struct lifecycle **out_lifecycle)
 {
-    AUTO(body_parser) parser = body_parser_new(BODY_LIFECYCLE, failure);
     const struct body *body = NULL;
     TRY(body_parser_read(parser, document, &body));
     size_t text_bytes = count_text_bytes(&body->lifecycle);
@@ -112,9 +117,42 @@ enum s3_error lifecycle_parse(struct slice document, struct s3_failure *failure,
     (void)bytes_extend(&lifecycle->texts, text_bytes);
     lifecycle->texts.bytes = 0;
     copy_rules(lifecycle, &body->lifecycle);
-    TRY(name_rules(lifecycle, failure));
+    TRY(name_rules(lifecycle, parser->failure));
     *out_lifecycle = TAKE(lifecycle);
     return S3_OK;
+}
+
+enum s3_error lifecycle_parse(struct slice document, struct s3_failure *failure,
+                              struct lifecycle **out_lifecycle)
+{
+    AUTO(body_parser) parser = body_parser_new(BODY_LIFECYCLE, failure);
+    return read_rules(parser, document, out_lifecycle);
+}
+
+enum s3_error lifecycle_blame(const struct lifecycle_rule *rule, uint32_t index,
+                              enum s3_error error, struct s3_failure *failure)
+{
+    struct slice cause = s3_failure_message(failure, error);
+    if (rule->id.bytes == 0 || rule->id.bytes > LIFECYCLE_ID_BYTES_MAX)
+        return S3_FAIL_SAY(failure, error, "Lifecycle rule %u: %.*s", index + 1,
+                           SLICE_PRINT(cause));
+    return S3_FAIL_SAY(failure, error, "Lifecycle rule %u (ID \"%.*s\"): %.*s", index + 1,
+                       SLICE_PRINT(rule->id), SLICE_PRINT(cause));
+}
+
+enum s3_error lifecycle_parse_request(struct slice document, struct s3_failure *failure,
+                                      struct lifecycle **out_lifecycle)
+{
+    AUTO(body_parser) parser = body_parser_new(BODY_LIFECYCLE, failure);
+    enum s3_error error = read_rules(parser, document, out_lifecycle);
+    if (error == S3_OK)
+        return S3_OK;
+    /* Clients show only the Message, so neither way leaves a summary in its place. */
+    uint32_t valid = parser->body.lifecycle.rule_count;
+    const struct lifecycle_rule *rules = parser->items;
+    if (valid < parser->item_count)
+        return lifecycle_blame(&rules[valid], valid, error, failure);
+    return S3_FAIL_SAY(failure, error, "%.*s", SLICE_PRINT(s3_failure_message(failure, error)));
 }
 
 struct slice lifecycle_stored_document(struct slice stored, bool *out_minimum_varies)
@@ -129,6 +167,35 @@ enum s3_error lifecycle_load(struct slice stored, struct lifecycle **out_lifecyc
     TRY(lifecycle_parse(lifecycle_stored_document(stored, &minimum_varies), NULL, out_lifecycle));
     (*out_lifecycle)->minimum_varies = minimum_varies;
     return S3_OK;
+}
+
+/* --- feature levels --- */
+
+static bool has_extended_transition(const struct lifecycle_transitions *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        if (list->items[i].days > PLAIN_DAYS_MAX ||
+            list->items[i].newer_noncurrent > PLAIN_NEWER_MAX)
+            return true;
+    return false;
+}
+
+static bool is_extended(const struct lifecycle_rule *rule)
+{
+    return rule->days > PLAIN_DAYS_MAX || rule->noncurrent_days > PLAIN_DAYS_MAX ||
+           rule->upload_days > PLAIN_DAYS_MAX || rule->newer_noncurrent > PLAIN_NEWER_MAX ||
+           has_extended_transition(&rule->transitions) ||
+           has_extended_transition(&rule->noncurrent_transitions) ||
+           (rule->lone_markers && (rule->tag_count > 0 || rule->has_greater || rule->has_less)) ||
+           !lifecycle_moves_before_expiring(rule);
+}
+
+bool lifecycle_is_extended(const struct lifecycle *lifecycle)
+{
+    for (uint32_t i = 0; i < lifecycle->rule_count; i++)
+        if (is_extended(&lifecycle->rules[i]))
+            return true;
+    return lifecycle_deletes_keys(lifecycle);
 }
 
 /* --- writing --- */
@@ -191,6 +258,13 @@ static void write_actions(struct xml_writer *xml, const struct lifecycle_rule *r
             xml_element_text(xml, "Date", date);
         if (rule->has_marker)
             xml_element_bool(xml, "ExpiredObjectDeleteMarker", rule->lone_markers);
+        if (rule->all_versions)
+            xml_element_bool(xml, "ExpiredObjectAllVersions", true);
+        xml_close(xml);
+    }
+    if (rule->deleted_days != 0) {
+        xml_open(xml, "DelMarkerExpiration");
+        xml_element_u64(xml, "Days", rule->deleted_days);
         xml_close(xml);
     }
     if (rule->noncurrent_days != 0 || rule->newer_noncurrent != 0) {

@@ -10,7 +10,7 @@ static bool has_action(const struct lifecycle_rule *rule, enum lifecycle_action 
     switch (action) {
     case LIFECYCLE_EXPIRE:
         return rule->days != 0 || rule->date_ms != 0 || rule->lone_markers ||
-               rule->noncurrent_days != 0 || rule->newer_noncurrent != 0;
+               rule->noncurrent_days != 0 || rule->newer_noncurrent != 0 || rule->deleted_days != 0;
     case LIFECYCLE_ABORT:
         return rule->upload_days != 0;
     case LIFECYCLE_TRANSITION:
@@ -118,6 +118,8 @@ uint64_t lifecycle_soonest_ms(const struct lifecycle *lifecycle, enum lifecycle_
             continue;
         if (counts_versions(rule, action))
             add_time(&search, since_ms);
+        if (action == LIFECYCLE_EXPIRE && rule->deleted_days != 0)
+            add_days(&search, rule->deleted_days);
         add_rule(&search, rule, action, false);
         add_rule(&search, rule, action, true);
     }

@@ -17,7 +17,7 @@ unsigned lifecycle_class_rank(struct slice storage_class)
 
 /* --- validation --- */
 
-/* Comparable within a rule, which has only dates or only days. */
+/* Comparable within a list, which has only dates or only days. */
 static uint64_t time_of(const struct lifecycle_transition *transition)
 {
     return transition->date_ms != 0 ? transition->date_ms : transition->days;
@@ -43,39 +43,41 @@ static enum s3_error check_pair(const struct lifecycle_transition *a,
     return S3_OK;
 }
 
-/* `expiration` is in the unit of time_of; 0: there is none. */
-static enum s3_error check_list(const struct lifecycle_transitions *list, uint64_t expiration,
-                                const char *action, struct s3_failure *failure)
+static enum s3_error check_list(const struct lifecycle_transitions *list, const char *action,
+                                struct s3_failure *failure)
 {
-    for (uint32_t i = 0; i < list->count; i++) {
-        if (expiration != 0 && expiration <= time_of(&list->items[i]))
-            return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
-                               "The expiration of a rule must come later than its '%s' actions",
-                               action);
+    for (uint32_t i = 1; i < list->count; i++)
+        if ((list->items[i].date_ms != 0) != (list->items[0].date_ms != 0))
+            return S3_FAIL_SAY(failure, S3_INVALID_REQUEST,
+                               "Found mixed 'Date' and 'Days' based '%s' actions", action);
+    for (uint32_t i = 0; i < list->count; i++)
         for (uint32_t k = 0; k < list->count; k++)
             if (k != i)
                 TRY(check_pair(&list->items[i], &list->items[k], action, failure));
-    }
     return S3_OK;
 }
 
 enum s3_error lifecycle_check_transitions(const struct lifecycle_rule *rule,
                                           struct s3_failure *failure)
 {
-    bool has_date = rule->date_ms != 0;
-    bool has_days = rule->days != 0;
-    for (uint32_t i = 0; i < rule->transitions.count; i++) {
-        has_date |= rule->transitions.items[i].date_ms != 0;
-        has_days |= rule->transitions.items[i].date_ms == 0;
-    }
-    if (has_date && has_days)
-        return S3_FAIL_SAY(failure, S3_INVALID_REQUEST,
-                           "Found mixed 'Date' and 'Days' based Expiration and Transition actions "
-                           "in a lifecycle rule");
-    TRY(check_list(&rule->transitions, has_date ? rule->date_ms : rule->days, "Transition",
-                   failure));
-    return check_list(&rule->noncurrent_transitions, rule->noncurrent_days,
-                      "NoncurrentVersionTransition", failure);
+    TRY(check_list(&rule->transitions, "Transition", failure));
+    return check_list(&rule->noncurrent_transitions, "NoncurrentVersionTransition", failure);
+}
+
+static bool all_precede(const struct lifecycle_transitions *list, uint32_t days, uint64_t date_ms)
+{
+    if (days == 0 && date_ms == 0)
+        return true;
+    for (uint32_t i = 0; i < list->count; i++)
+        if (time_of(&list->items[i]) >= (list->items[i].date_ms != 0 ? date_ms : days))
+            return false;
+    return true;
+}
+
+bool lifecycle_moves_before_expiring(const struct lifecycle_rule *rule)
+{
+    return all_precede(&rule->transitions, rule->days, rule->date_ms) &&
+           all_precede(&rule->noncurrent_transitions, rule->noncurrent_days, 0);
 }
 
 /* --- evaluation --- */

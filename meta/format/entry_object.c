@@ -227,7 +227,7 @@ void walk_complete(struct codec *codec, struct command *command)
 
 static void walk_reason(struct codec *codec, struct expire_request *expire)
 {
-    CODEC_NUMBER(codec, expire->kind, EXPIRE_IDLE_UPLOAD);
+    CODEC_NUMBER(codec, expire->kind, EXPIRE_WITH_KEY);
     codec_number(codec, &expire->bucket_id, UINT64_MAX);
     walk_key(codec, &expire->key);
     codec_number(codec, &expire->stamp, UINT64_MAX);

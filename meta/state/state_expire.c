@@ -96,6 +96,32 @@ static enum err check_lone_marker(struct change *change, const struct expire_req
     return OK;
 }
 
+static enum err check_tags(const struct expire_request *request, const struct version *version)
+{
+    if (request->checks_tags && !has_hash(version->row.tags, &request->tags_hash))
+        return FAIL(ERR_PRECONDITION, "tags changed");
+    return OK;
+}
+
+/* The decision was about the latest version, whichever version the request deletes. */
+static enum err check_expired_key(struct change *change, const struct expire_request *request,
+                                  const struct version *current)
+{
+    AUTO_VALUE(version) marker = {.exists = false};
+    if (!current->exists)
+        TRY(version_read_newest_kept(change, request->bucket_id, request->key, &marker));
+    const struct version *latest = current->exists ? current : &marker;
+    if (!latest->exists || latest->row.stamp != request->successor_stamp)
+        return FAIL(ERR_PRECONDITION, "key has another latest version");
+    TRY(check_tags(request, latest));
+    TRY(replication_check_expiry(change, request->bucket_id, &latest->row));
+    if (request->stamp != latest->row.stamp)
+        return OK;
+    uint32_t kept = 0;
+    TRY(count_history(change, request, 0, 2, &kept));
+    return kept + current->exists == 1 ? OK : FAIL(ERR_PRECONDITION, "older versions remain");
+}
+
 enum err expire_check_version(struct change *change, const struct expire_request *request,
                               struct version *out_version, struct row_key *out_key)
 {
@@ -106,10 +132,11 @@ enum err expire_check_version(struct change *change, const struct expire_request
     TRY(version_find(change, request->bucket_id, request->key, &ref, out_version, out_key));
     if (!out_version->exists)
         return FAIL(ERR_NOT_FOUND, "version to expire not found");
-    if (request->checks_tags && !has_hash(out_version->row.tags, &request->tags_hash))
-        return FAIL(ERR_PRECONDITION, "tags changed");
     TRY(version_read(change, request->bucket_id, request->key, &current));
+    if (request->kind == EXPIRE_WITH_KEY)
+        return check_expired_key(change, request, &current);
 
+    TRY(check_tags(request, out_version));
     if (request->kind == EXPIRE_CURRENT)
         return version_judge(
             &current, &(struct write_conditions){.kind = CONDITION_STAMP, .stamp = request->stamp});
@@ -129,7 +156,7 @@ static enum err expire_version(struct change *change, const struct expire_reques
     };
     AUTO_VALUE(version) version = {.exists = false};
     struct row_key row_key;
-    struct result unused = {0};
+    struct result unused = {};
     TRY(expire_check_version(change, request, &version, &row_key));
     TRY(replication_check_expiry(change, request->bucket_id, &version.row));
     TRY(request->kind == EXPIRE_CURRENT ? apply_object_delete(change, &delete, &unused)
@@ -140,7 +167,7 @@ static enum err expire_version(struct change *change, const struct expire_reques
 
 static enum err apply_expire(struct change *change, const struct expire_request *request)
 {
-    if (request->kind < EXPIRE_UPLOAD)
+    if (expire_is_of_version(request->kind))
         return expire_version(change, request);
     TRY(bucket_check_open(change, request->bucket_id));
     TRY(check_rules(change, request));

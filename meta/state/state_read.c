@@ -148,7 +148,7 @@ enum deletion_residue state_deletion_residue(struct state *state, const struct c
     enum command_type type = command->type;
     if (type == COMMAND_REPLICATION_UPDATE) /* a marker, or the record of a deletion */
         return RESIDUE_POSSIBLE;
-    bool expires = type == COMMAND_EXPIRE && command->expire.kind < EXPIRE_UPLOAD;
+    bool expires = type == COMMAND_EXPIRE && expire_is_of_version(command->expire.kind);
     if (!expires && type != COMMAND_OBJECT_DELETE && type != COMMAND_VERSION_DELETE)
         return RESIDUE_NONE;
     uint64_t bucket_id = expires ? command->expire.bucket_id : command->delete.bucket_id;

@@ -86,6 +86,8 @@ static const char *kind_text(enum expire_kind kind)
         break;
     case EXPIRE_NONCURRENT:
         return "noncurrent";
+    case EXPIRE_WITH_KEY:
+        return "version";
     case EXPIRE_MARKER:
         return "marker";
     case EXPIRE_UPLOAD:

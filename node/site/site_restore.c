@@ -60,7 +60,7 @@ static enum err disable_expirations(struct slice stored, struct bytes *out, uint
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
         struct lifecycle_rule *rule = &lifecycle->rules[i];
         bool deletes = rule->days != 0 || rule->date_ms != 0 || rule->noncurrent_days != 0 ||
-                       rule->newer_noncurrent != 0;
+                       rule->newer_noncurrent != 0 || rule->deleted_days != 0;
         *out_count += rule->enabled && deletes;
         rule->enabled &= !deletes;
     }

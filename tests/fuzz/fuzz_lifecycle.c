@@ -34,6 +34,12 @@ static void ask(const struct lifecycle *rules, struct slice key)
                                  0) == expires_ms);
         assert(lifecycle_soonest_ms(rules, LIFECYCLE_EXPIRE, DAY_MS, DAY_MS) <= expires_ms);
     }
+    struct lifecycle_object marker = {.key = key, .modified_ms = DAY_MS, .is_marker = true};
+    uint64_t deleted_ms = lifecycle_deleted_expires_ms(rules, &marker, DAY_MS);
+    if (deleted_ms != 0) {
+        assert(is_covered(rules, LIFECYCLE_EXPIRE, key));
+        assert(lifecycle_soonest_ms(rules, LIFECYCLE_EXPIRE, DAY_MS, DAY_MS) <= deleted_ms);
+    }
     /* A version that has made its transition makes no other at the same time. */
     for (unsigned noncurrent = 0; noncurrent < 2; noncurrent++) {
         struct lifecycle_age age = {.is_noncurrent = noncurrent, .since_ms = DAY_MS, .newer = 1};
@@ -49,8 +55,9 @@ static void ask(const struct lifecycle *rules, struct slice key)
     /* What ends now has ended later too. */
     for (uint64_t days = 0; days < 3; days++) {
         uint64_t now_ms = object.modified_ms + days * DAY_MS;
-        bool ends = lifecycle_ends_noncurrent(rules, &object, DAY_MS, 1, DAY_MS, now_ms);
-        assert(!ends || lifecycle_ends_noncurrent(rules, &object, DAY_MS, 1, DAY_MS, UINT64_MAX));
+        bool ends = lifecycle_ends_noncurrent(rules, &object, DAY_MS, 1, DAY_MS, now_ms) != NULL;
+        assert(!ends ||
+               lifecycle_ends_noncurrent(rules, &object, DAY_MS, 1, DAY_MS, UINT64_MAX) != NULL);
         ends = lifecycle_ends_marker(rules, &object, DAY_MS, now_ms);
         assert(!ends || lifecycle_ends_marker(rules, &object, DAY_MS, UINT64_MAX));
         ends = lifecycle_ends_upload(rules, key, DAY_MS, DAY_MS, now_ms);

@@ -26,6 +26,10 @@ export interface LifecycleRule {
   smallerThan: string;
   expireDays: string;
   expireDate: string;
+  /** After `expireDays`, all versions of the object are deleted permanently. */
+  expireAllVersions: boolean;
+  /** The same for an object that has been deleted for this many days. */
+  deletedDays: string;
   expireMarkers: boolean;
   noncurrentDays: string;
   noncurrentKept: string;
@@ -39,7 +43,12 @@ export interface LifecyclePreview {
   complete: boolean;
   count: number;
   bytes: number;
-  items: { kind: "current" | "noncurrent" | "marker" | "upload"; key: string; bytes: number; modified_ms: number }[];
+  items: {
+    kind: "current" | "noncurrent" | "version" | "marker" | "upload";
+    key: string;
+    bytes: number;
+    modified_ms: number;
+  }[];
 }
 
 const parseTransition = (element: Element): Transition => ({
@@ -62,6 +71,8 @@ function parseRule(rule: Element | undefined): LifecycleRule {
     smallerThan: text(filter, "ObjectSizeLessThan"),
     expireDays: text(expiration, "Days"),
     expireDate: text(expiration, "Date"),
+    expireAllVersions: text(expiration, "ExpiredObjectAllVersions") === "true",
+    deletedDays: text(child(rule, "DelMarkerExpiration"), "Days"),
     expireMarkers: text(expiration, "ExpiredObjectDeleteMarker") === "true",
     noncurrentDays: text(noncurrent, "NoncurrentDays"),
     noncurrentKept: text(noncurrent, "NewerNoncurrentVersions"),
@@ -101,7 +112,9 @@ function ruleXml(rule: LifecycleRule): string {
       optionalLeaf("Days", rule.expireDays),
       optionalLeaf("Date", rule.expireDate),
       rule.expireMarkers ? leaf("ExpiredObjectDeleteMarker", true) : "",
+      rule.expireAllVersions ? leaf("ExpiredObjectAllVersions", true) : "",
     ),
+    optionalNode("DelMarkerExpiration", optionalLeaf("Days", rule.deletedDays)),
     optionalNode(
       "NoncurrentVersionExpiration",
       optionalLeaf("NoncurrentDays", rule.noncurrentDays),

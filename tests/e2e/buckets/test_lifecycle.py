@@ -1,13 +1,18 @@
 """Lifecycle rules with boto3, where a day has two seconds."""
 
+import collections
 import email.utils
+import json
 import time
 
 import pytest
+from helpers.admin_api import admin
 from helpers.cluster import Cluster
 from helpers.errors import error_of
 from helpers.lifecycle import rules, set_rules
-from helpers.objects import keys, version_counts
+from helpers.minio_rules import get_rules, put_rules
+from helpers.objects import keys, set_versioning, version_counts
+from helpers.provisioning import apply
 from helpers.wire import eventually
 
 DAY_SECONDS = 2
@@ -16,14 +21,19 @@ PASS_SECONDS_MAX = 30
 
 
 @pytest.fixture(scope="module")
-def s3(tmp_path_factory):
+def host(tmp_path_factory):
     from helpers.server import Server  # noqa: PLC0415 - the fixture `server` of others has days of 24 hours
 
     folder = tmp_path_factory.mktemp("lifecycle")
     server = Server(folder / "drive", folder / "server.log", FLAGS)
     server.directories[0].mkdir()
-    yield server.start().client()
+    yield server.start()
     server.kill9()
+
+
+@pytest.fixture(scope="module")
+def s3(host):
+    return host.client()
 
 
 @pytest.fixture
@@ -142,6 +152,93 @@ def test_rules_that_cannot_be(s3, bucket):
         named = {"Bucket": bucket, "LifecycleConfiguration": rules(rule)}
         assert error_of(s3.put_bucket_lifecycle_configuration, **named)[1] == code, rule
     assert error_of(s3.get_bucket_lifecycle_configuration, Bucket=bucket)[0] == 404
+
+
+WHOLLY = {"Expiration": {"Days": 1, "ExpiredObjectAllVersions": True}}
+DELETED = {"DelMarkerExpiration": {"Days": 1}}
+
+
+def write(s3, bucket, key, *steps):
+    """A step is the tags of a new version, or None for a delete marker."""
+    for tags in steps:
+        if tags is None:
+            s3.delete_object(Bucket=bucket, Key=key)
+        else:
+            s3.put_object(Bucket=bucket, Key=key, Body=b"x", Tagging=tags)
+
+
+def history(s3, bucket):
+    listing = s3.list_object_versions(Bucket=bucket)
+    return collections.Counter(one["Key"] for one in listing.get("Versions", []) + listing.get("DeleteMarkers", []))
+
+
+def test_the_latest_version_decides_whether_all_versions_expire(host, s3, bucket):
+    plain, tagged = f"{bucket}-plain", {"Filter": {"Tag": {"Key": "end", "Value": "1"}}}
+    s3.create_bucket(Bucket=plain)
+    write(s3, plain, "unversioned", "")
+    write(s3, bucket, "a/tagged", "")
+    set_versioning(s3, bucket, "Enabled")
+    write(s3, bucket, "a/tagged", None, "", "end=1")
+    write(s3, bucket, "a/retagged", "end=1", "")
+    write(s3, bucket, "a/deleted", "end=1", None)
+    write(s3, bucket, "b/deleted", "", None, "", None)
+    write(s3, bucket, "b/restored", "", None, "")
+    write(s3, bucket, "c/many", *[""] * 105)
+    admin(host, "snapshot", "create", bucket, "before")
+    limit = {"Prefix": "c/", "NoncurrentVersionExpiration": {"NewerNoncurrentVersions": 102}}
+    assert put_rules(host, bucket, WHOLLY | tagged, DELETED | {"Prefix": "b/"}, limit).status == 200
+    assert put_rules(host, plain, WHOLLY).status == 200
+    write(s3, bucket, "b/deleted later", "", None)
+    kept = {"a/retagged": 2, "a/deleted": 2, "b/restored": 3, "c/many": 103}
+    assert eventually(lambda: history(s3, bucket) == kept, PASS_SECONDS_MAX), history(s3, bucket)
+    assert eventually(lambda: not history(s3, plain), PASS_SECONDS_MAX)
+    assert s3.get_object(Bucket=f"{bucket}-before-s3alias", Key="a/tagged")["Body"].read() == b"x"
+
+
+def test_object_lock_holds_against_rules_for_all_versions(host, s3, bucket):
+    set_versioning(s3, bucket, "Enabled")
+    assert put_rules(host, bucket, WHOLLY).status == 200
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    for rule in (WHOLLY, DELETED):
+        assert "Object Lock" in put_rules(host, bucket, rule).text("Message")
+    held = s3.put_object(Bucket=bucket, Key="held", Body=b"", ObjectLockLegalHoldStatus="ON")["VersionId"]
+    write(s3, bucket, "held", "", "")
+    write(s3, bucket, "other", "", "")
+    assert eventually(lambda: history(s3, bucket) == {"held": 2}, PASS_SECONDS_MAX)
+    assert s3.head_object(Bucket=bucket, Key="held")["VersionId"] != held
+    s3.put_object_legal_hold(Bucket=bucket, Key="held", VersionId=held, LegalHold={"Status": "OFF"})
+    assert eventually(lambda: not history(s3, bucket), PASS_SECONDS_MAX)
+
+
+def test_a_provisioning_file_takes_minios_elements(host, bucket, tmp_path):
+    rule = {"ID": "r", "Status": "Disabled", "Transition": {"StorageClass": "GLACIER"}} | WHOLLY | DELETED
+    apply(host, tmp_path, json.dumps({"buckets": {bucket: {"lifecycle": [rule]}}}))
+    assert get_rules(host, bucket) == [
+        {"ID": "r", "Status": "Disabled", "Transition/StorageClass": "GLACIER", "DelMarkerExpiration/Days": "1"}
+        | {"Expiration/Days": "1", "Expiration/ExpiredObjectAllVersions": "true"}
+    ]
+
+
+def test_minios_elements_wait_for_the_upgrade(new_server):
+    server = new_server(flags=["--hold-upgrade"]).start()
+    server.client().create_bucket(Bucket="held")
+    assert "feature level 15" in put_rules(server, "held", WHOLLY).text("Message")
+    assert put_rules(server, "held", {"Transition": {"StorageClass": "GLACIER"}}).status == 200
+    assert get_rules(server, "held") == [{"ID": "r0", "Status": "Enabled", "Transition/StorageClass": "GLACIER"}]
+
+
+def test_a_refusal_names_the_rule_and_the_cause(host, bucket):
+    for rule, cause in (
+        ({"Expiration": {"Date": "2030-01-01 00:00:00Z"}}, "with a T before the time"),
+        ({"Expiration": {"Date": "2030-01-01T01:00:00Z"}}, "at midnight GMT"),
+        ({"Expiration": {"Days": "1.5"}}, 'not "1.5"'),
+        ({"Expiration": {"days": 1}}, "element days is not allowed in Expiration"),
+        ({"Status": "on"}, "Status must be Enabled or Disabled"),
+        ({"Transition": {"StorageClass": "TAPE"}}, 'is "TAPE"'),
+        ({}, "At least one action"),
+    ):
+        message = put_rules(host, bucket, {"Expiration": {"Days": 1}}, rule).text("Message")
+        assert message.startswith('Lifecycle rule 2 (ID "r1"): ') and cause in message, message
 
 
 def test_one_host_of_a_cluster_does_it(tmp_path):

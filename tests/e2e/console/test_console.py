@@ -10,6 +10,7 @@ from helpers.console_client import Console, allow, deny
 from helpers.console_page import fact_is, fetch, route
 from helpers.console_tour import MARKUP, ODD_NAMES, png
 from helpers.faulty_link import FaultyLink
+from helpers.minio_rules import get_rules, put_rules
 from helpers.objects import keys, put, read
 from helpers.server import ACCESS_KEY, ROOT, SECRET_KEY
 from helpers.units import MIB
@@ -430,6 +431,22 @@ def test_the_policy_editor_overwrites_a_concurrent_change_only_on_request(page, 
     page.click("Overwrite with my version")
     page.shows("Policy saved")
     assert stored() == "Mine"
+
+
+def test_editing_lifecycle_rules_keeps_minios_elements(page, server, s3, bucket):
+    put(s3, bucket, "x/old")
+    wholly = {"Expiration": {"Days": 3, "ExpiredObjectAllVersions": True}, "DelMarkerExpiration": {"Days": 4}}
+    assert put_rules(server, bucket, wholly | {"Prefix": "x/"}, wholly | {"Prefix": "y/"}).status == 200
+    first, second = get_rules(server, bucket)
+    page.go("buckets", bucket, "lifecycle")
+    page.shows("delete with all versions after 3 days, delete all versions 4 days after deletion")
+    page.click("Actions for r0", "Edit")
+    page.fill({"Delete all versions of deleted objects after (days)": "5"})
+    page.click("Preview")
+    page.pick("Preview what expires", "30")
+    page.shows("Version of an expired object", "x/old")
+    page.submit("Save rule")
+    assert get_rules(server, bucket) == [first | {"DelMarkerExpiration/Days": "5"}, second]
 
 
 def test_lifecycle_and_cors_rules_are_added_and_other_rules_stay_as_they_are(page, s3, bucket):

@@ -57,6 +57,9 @@ def test_elements_of_the_api_are_known_and_others_are_named(server, target, oper
         if unimplemented:
             assert response.code == "NotImplemented", body
             assert f"Element {unimplemented[0]} " in response.text("Message"), body
+        elif "Lifecycle" in operation:  # its Message names the rule, and so is never Amazon's
+            assert response.code == "MalformedXML", body
+            assert f"Stray is not allowed in {path[-1]}" in response.text("Message"), body
         else:
             assert response.code == ("MalformedACLError" if "Acl" in operation else "MalformedXML"), body
             assert f"Stray is not allowed in {path[-1]}" in response.text("Detail"), body

@@ -11,7 +11,8 @@ import { RulePreview } from "./lifecycle-preview";
 import type { SaveRule } from "./rule-list";
 import { TransitionsEditor } from "./transitions-editor";
 
-type NumberField = "largerThan" | "smallerThan" | "expireDays" | "noncurrentDays" | "noncurrentKept" | "abortDays";
+type NumberField =
+  "largerThan" | "smallerThan" | "expireDays" | "deletedDays" | "noncurrentDays" | "noncurrentKept" | "abortDays";
 
 interface Props {
   bucket: string;
@@ -86,6 +87,14 @@ export function LifecycleDialog({ bucket, stored, mayPreview, save }: Props) {
           onChange={(expireDate) => change({ expireDate })}
         />
       )}
+      {stored?.expireAllVersions && (
+        <Checkbox
+          label="Permanently delete all versions of an object that expires"
+          value={rule.expireAllVersions}
+          onChange={(expireAllVersions) => change({ expireAllVersions })}
+        />
+      )}
+      {stored?.deletedDays && number("deletedDays", "Delete all versions of deleted objects after (days)")}
       <div class="columns">
         {number("noncurrentDays", "Delete older versions after (days)")}
         {number("noncurrentKept", "Older versions to keep", keptHint)}

@@ -8,7 +8,13 @@ import { Loaded } from "../../ui/states";
 import { Table } from "../../ui/table";
 
 const HORIZONS = [0, 7, 30, 90, 365].map((days) => [`${days}`, days ? `Within ${days} days` : "Now"] as const);
-const KINDS = { current: "Object", noncurrent: "Older version", marker: "Delete marker", upload: "Incomplete upload" };
+const KINDS = {
+  current: "Object",
+  noncurrent: "Older version",
+  version: "Version of an expired object",
+  marker: "Delete marker",
+  upload: "Incomplete upload",
+};
 
 function summary({ count, bytes, complete, scanned }: LifecyclePreview, days: string): string {
   const when = days === "0" ? "now" : `within ${days} days`;

@@ -28,7 +28,9 @@ function describe(rule: LifecycleRule): string {
         `move to ${move.storageClass} ${move.date ? `from ${move.date.slice(0, 10)}` : `after ${days(move.days)}`}`,
     ),
     ...rule.noncurrentTransitions.map((move) => `move older versions to ${move.storageClass} after ${days(move.days)}`),
-    rule.expireDays && `expire after ${days(rule.expireDays)}`,
+    rule.expireDays &&
+      `${rule.expireAllVersions ? "delete with all versions" : "expire"} after ${days(rule.expireDays)}`,
+    rule.deletedDays && `delete all versions ${days(rule.deletedDays)} after deletion`,
     rule.expireDate && `expire from ${rule.expireDate.slice(0, 10)}`,
     rule.noncurrentDays && `delete older versions after ${days(rule.noncurrentDays)}`,
     rule.noncurrentKept &&

@@ -16,6 +16,8 @@ enum {
     LIFECYCLE_RULES_MAX = 1000,
     LIFECYCLE_ID_BYTES_MAX = 255,
     LIFECYCLE_TRANSITIONS_MAX = 8, /* of each kind in a rule; Amazon S3 has six target classes */
+    LIFECYCLE_NEWER_MAX = 10000,   /* NewerNoncurrentVersions */
+    LIFECYCLE_DAYS_MAX = INT32_MAX,
 };
 
 struct lifecycle_transition {
@@ -42,6 +44,8 @@ struct lifecycle_rule {
     /* The actions; 0: none of the kind. */
     uint32_t days;
     uint64_t date_ms;
+    bool all_versions;     /* ExpiredObjectAllVersions: after `days`, the older versions go too */
+    uint32_t deleted_days; /* DelMarkerExpiration: the same if the latest is a delete marker */
     bool has_marker, lone_markers; /* ExpiredObjectDeleteMarker is there; it is true */
     uint32_t noncurrent_days, newer_noncurrent;
     uint32_t upload_days;
@@ -62,7 +66,18 @@ DEFINE_AUTO(lifecycle, lifecycle_free)
  * storage classes of transitions exist is for the caller to check. */
 enum s3_error lifecycle_parse(struct slice document, struct s3_failure *failure,
                               struct lifecycle **out_lifecycle);
+/* The same for a client's complete list: the message of an error says which rule has it. */
+enum s3_error lifecycle_parse_request(struct slice document, struct s3_failure *failure,
+                                      struct lifecycle **out_lifecycle);
+/* Put the rule's position and id before the message of `error`, and return that. */
+enum s3_error lifecycle_blame(const struct lifecycle_rule *rule, uint32_t index,
+                              enum s3_error error, struct s3_failure *failure);
 void lifecycle_write(const struct lifecycle *lifecycle, struct bytes *out);
+/* Whether a rule goes beyond what Amazon S3 allows in a way that hosts below feature level 15
+ * cannot read. */
+bool lifecycle_is_extended(const struct lifecycle *lifecycle);
+/* Whether a rule, even a disabled one, deletes all versions of a key at once. */
+bool lifecycle_deletes_keys(const struct lifecycle *lifecycle);
 
 /* The stored form: the document, behind a marker byte if `minimum_varies` is set. */
 void lifecycle_store(const struct lifecycle *lifecycle, struct bytes *out);
@@ -77,20 +92,25 @@ struct lifecycle_object {
     struct slice tags;
     uint64_t bytes;
     uint64_t modified_ms;
+    bool is_marker; /* it has no size, so size filters do not exclude it */
 };
 /* A rule looks at tags, so that they must be known. */
 bool lifecycle_needs_tags(const struct lifecycle *lifecycle);
 
 /* When the current version expires, the soonest of all rules, and by which one; 0: never. Days end
- * at midnight; `day_ms` is their length. */
+ * at midnight; `day_ms` is their length. Of rules with one time, one with `all_versions` wins. */
 uint64_t lifecycle_expires_ms(const struct lifecycle *lifecycle,
                               const struct lifecycle_object *object, uint64_t day_ms,
                               const struct lifecycle_rule **out_rule);
+/* When all versions of a key expire whose latest version is this delete marker; 0: never. */
+uint64_t lifecycle_deleted_expires_ms(const struct lifecycle *lifecycle,
+                                      const struct lifecycle_object *marker, uint64_t day_ms);
 /* A version that was replaced or deleted at `since_ms`, with `newer` others of that kind after it,
- * has come to its end. */
-bool lifecycle_ends_noncurrent(const struct lifecycle *lifecycle,
-                               const struct lifecycle_object *object, uint64_t since_ms,
-                               uint32_t newer, uint64_t day_ms, uint64_t now_ms);
+ * has come to its end by the rule that is returned. NULL: it stays. */
+const struct lifecycle_rule *lifecycle_ends_noncurrent(const struct lifecycle *lifecycle,
+                                                       const struct lifecycle_object *object,
+                                                       uint64_t since_ms, uint32_t newer,
+                                                       uint64_t day_ms, uint64_t now_ms);
 /* The key's only version is this delete marker, and nothing needs it any more. */
 bool lifecycle_ends_marker(const struct lifecycle *lifecycle, const struct lifecycle_object *marker,
                            uint64_t day_ms, uint64_t now_ms);
@@ -106,8 +126,7 @@ bool lifecycle_ends_upload(const struct lifecycle *lifecycle, struct slice key, 
 /* The position of a class among the targets of Amazon's transitions, from 1 for the warmest. 0 for
  * any other name. */
 unsigned lifecycle_class_rank(struct slice storage_class);
-/* Check the transitions of a rule against each other and against its expirations.
- * S3_INVALID_REQUEST, S3_INVALID_ARGUMENT. */
+/* Check the transitions of a rule against each other. S3_INVALID_REQUEST, S3_INVALID_ARGUMENT. */
 enum s3_error lifecycle_check_transitions(const struct lifecycle_rule *rule,
                                           struct s3_failure *failure);
 

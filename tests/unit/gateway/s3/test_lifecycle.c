@@ -20,6 +20,11 @@
 #define ALL "<Filter/>"
 #define AFTER(days) "<Expiration><Days>" days "</Days></Expiration>"
 #define MARKER(text) "<ExpiredObjectDeleteMarker>" text "</ExpiredObjectDeleteMarker>"
+#define WHOLLY_AFTER(days) "<Expiration><Days>" days "</Days>" WHOLLY "</Expiration>"
+#define WHOLLY "<ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>"
+#define DELETED_FOR(days) "<DelMarkerExpiration><Days>" days "</Days></DelMarkerExpiration>"
+#define TAGGED "<Filter><Tag><Key>k</Key></Tag></Filter>"
+#define LARGE "<Filter><ObjectSizeGreaterThan>5</ObjectSizeGreaterThan></Filter>"
 
 static struct lifecycle *parse(const char *text)
 {
@@ -98,10 +103,10 @@ static void a_version_limit_alone_ignores_age(void **state)
     AUTO(lifecycle) other = parse(RULES(RULE(AFTER("1"))));
     struct lifecycle_object inside = {.key = SLICE_LITERAL("a")};
     struct lifecycle_object outside = {.key = SLICE_LITERAL("b")};
-    assert_true(lifecycle_ends_noncurrent(limit, &inside, NOON, 2, DAY, NOON));
-    assert_false(lifecycle_ends_noncurrent(limit, &inside, NOON, 1, DAY, UINT64_MAX));
-    assert_false(lifecycle_ends_noncurrent(limit, &outside, NOON, 2, DAY, UINT64_MAX));
-    assert_false(lifecycle_ends_noncurrent(other, &inside, NOON, 2, DAY, UINT64_MAX));
+    assert_non_null(lifecycle_ends_noncurrent(limit, &inside, NOON, 2, DAY, NOON));
+    assert_null(lifecycle_ends_noncurrent(limit, &inside, NOON, 1, DAY, UINT64_MAX));
+    assert_null(lifecycle_ends_noncurrent(limit, &outside, NOON, 2, DAY, UINT64_MAX));
+    assert_null(lifecycle_ends_noncurrent(other, &inside, NOON, 2, DAY, UINT64_MAX));
 }
 
 static void malformed_rules_are_refused(void **state)
@@ -120,7 +125,8 @@ static void malformed_rules_are_refused(void **state)
         {RULES("<Rule>" ALL AFTER("1") "</Rule>"), S3_MALFORMED_XML},
         {RULES("<Rule><Status>enabled</Status>" ALL AFTER("1") "</Rule>"), S3_MALFORMED_XML},
         {RULES(RULE("<filter><Prefix>a</Prefix></filter>" AFTER("1"))), S3_MALFORMED_XML},
-        {RULES(RULE(ALL "<Prefix/>" AFTER("1"))), S3_MALFORMED_XML},
+        {RULES(RULE("<Filter><Prefix>a</Prefix></Filter><Prefix>b</Prefix>" AFTER("1"))),
+         S3_MALFORMED_XML},
         {RULES(RULE(ALL ALL AFTER("1"))), S3_MALFORMED_XML},
         {RULES(RULE(ALL)), S3_INVALID_REQUEST},
         {RULES(RULE(ALL "<Expiration/>")), S3_MALFORMED_XML},
@@ -142,14 +148,21 @@ static void malformed_rules_are_refused(void **state)
          S3_MALFORMED_XML},
         {RULES(RULE("<Filter><And><Prefix>a</Prefix></And></Filter>" AFTER("1"))),
          S3_MALFORMED_XML},
-        {RULES(RULE("<Filter><Tag><Key>k</Key></Tag></Filter>" AFTER("1"))), S3_MALFORMED_XML},
+        {RULES(RULE("<Filter><Tag><Value>v</Value></Tag></Filter>" AFTER("1"))), S3_MALFORMED_XML},
         {RULES(RULE("<Filter><Tag><Key>k</Key><Value/></Tag></Filter>"
                     "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation>"
                     "</AbortIncompleteMultipartUpload>")),
          S3_INVALID_REQUEST},
         {RULES(RULE(ALL "<Transition><Days>1</Days><StorageClass>GLACIER</StorageClass>"
-                        "</Transition><DelMarkerExpiration/>")),
+                        "</Transition><AllVersionsExpiration/>")),
          S3_NOT_IMPLEMENTED},
+        {RULES(RULE(ALL "<DelMarkerExpiration/>")), S3_MALFORMED_XML},
+        {RULES(RULE(ALL DELETED_FOR("0"))), S3_INVALID_ARGUMENT},
+        {RULES(RULE(TAGGED DELETED_FOR("1"))), S3_INVALID_REQUEST},
+        {RULES(RULE(ALL "<Expiration>" WHOLLY "</Expiration>")), S3_MALFORMED_XML},
+        {RULES(RULE(ALL "<Expiration><Date>2030-01-02T00:00:00Z</Date>" WHOLLY "</Expiration>")),
+         S3_MALFORMED_XML},
+        {RULES(RULE(ALL AFTER("2147483648"))), S3_INVALID_ARGUMENT},
         {RULES(RULE("<ID>a</ID>" ALL AFTER("1")) RULE("<ID>a</ID>" ALL AFTER("2"))),
          S3_INVALID_ARGUMENT},
         {RULES(RULE(ALL "<NoncurrentVersionExpiration/>")), S3_MALFORMED_XML},
@@ -230,7 +243,7 @@ static void old_versions_end_beyond_those_to_keep(void **state)
     for (uint32_t newer = 0; newer < 5; newer++)
         for (uint64_t day = 100; day < 106; day++)
             assert_int_equal(
-                lifecycle_ends_noncurrent(lifecycle, &object, NOON, newer, DAY, day * DAY),
+                lifecycle_ends_noncurrent(lifecycle, &object, NOON, newer, DAY, day * DAY) != NULL,
                 newer >= 3 && day >= 103);
 }
 
@@ -276,18 +289,16 @@ static void transitions_are_validated(void **state)
         {MOVE("9", "GLACIER") MOVE("1", "STANDARD_IA") AFTER("10"), S3_OK},
         {MOVE_ON(NEW_YEAR, "GLACIER") OLD_MOVE("1", "", "GLACIER"), S3_OK},
         {"<Transition><Days>1</Days></Transition>", S3_MALFORMED_XML},
-        {"<Transition><StorageClass>GLACIER</StorageClass></Transition>", S3_MALFORMED_XML},
+        {"<Transition><StorageClass>GLACIER</StorageClass></Transition>", S3_OK},
+        {"<Transition><Days>1</Days><Date>" NEW_YEAR
+         "</Date><StorageClass>A</StorageClass></Transition>",
+         S3_MALFORMED_XML},
         {MOVE("-1", "GLACIER"), S3_INVALID_ARGUMENT},
         {MOVE_ON("2030-01-01T01:00:00Z", "GLACIER"), S3_INVALID_ARGUMENT},
         {MOVE("1", "GLACIER") MOVE("2", "GLACIER"), S3_INVALID_REQUEST},
-        {MOVE_ON(NEW_YEAR, "GLACIER") AFTER("1"), S3_INVALID_REQUEST},
         {MOVE_ON(NEW_YEAR, "GLACIER") MOVE("0", "STANDARD_IA"), S3_INVALID_REQUEST},
-        {MOVE("5", "GLACIER") AFTER("5"), S3_INVALID_ARGUMENT},
         {MOVE("5", "GLACIER") MOVE("6", "STANDARD_IA"), S3_INVALID_ARGUMENT},
         {MOVE("5", "A") MOVE("5", "B"), S3_INVALID_ARGUMENT},
-        {OLD_MOVE("5", "", "GLACIER") "<NoncurrentVersionExpiration><NoncurrentDays>4"
-                                      "</NoncurrentDays></NoncurrentVersionExpiration>",
-         S3_INVALID_ARGUMENT},
         {MOVE("1", "A") MOVE("2", "B") MOVE("3", "C") MOVE("4", "D") MOVE("5", "E") MOVE("6", "F")
              MOVE("7", "G") MOVE("8", "H") MOVE("9", "I"),
          S3_MALFORMED_XML},
@@ -427,10 +438,100 @@ static void a_write_has_an_effect_at_once_if_versions_are_counted(void **state)
     }
 }
 
+#define NEWER(count) "<NewerNoncurrentVersions>" count "</NewerNoncurrentVersions>"
+
+static void rules_that_older_hosts_cannot_read_are_recognized(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *rule;
+        bool is_extended;
+    } cases[] = {
+        {AFTER("36500") MOVE("36499", "GLACIER") OLD_VERSIONS(NEWER("100")), false},
+        {TAGGED "<Transition><StorageClass>GLACIER</StorageClass></Transition>", false},
+        {MOVE_ON(NEW_YEAR, "GLACIER") OLD_MOVE("9", "", "GLACIER"), false},
+        {AFTER("36501"), true},
+        {ABORT("36501"), true},
+        {MOVE("36501", "GLACIER"), true},
+        {OLD_MOVE("1", NEWER("101"), "GLACIER"), true},
+        {OLD_VERSIONS(NEWER("101")), true},
+        {OLD_VERSIONS("<NoncurrentDays>36501</NoncurrentDays>"), true},
+        {OLD_MOVE("5", "", "GLACIER") OLD_VERSIONS("<NoncurrentDays>4</NoncurrentDays>"), true},
+        {MOVE("5", "GLACIER") AFTER("5"), true},
+        {MOVE_ON(NEW_YEAR, "GLACIER") AFTER("1"), true},
+        {MOVE("0", "GLACIER") "<Expiration><Date>" NEW_YEAR "</Date></Expiration>", true},
+        {TAGGED "<Expiration>" MARKER("true") "</Expiration>", true},
+        {LARGE "<Expiration>" MARKER("true") "</Expiration>", true},
+        {WHOLLY_AFTER("1"), true},
+        {DELETED_FOR("1"), true},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        AUTO_STRING text = mem_format(RULES(RULE("%s")), cases[i].rule);
+        AUTO(lifecycle) sent = parse(text);
+        AUTO(lifecycle) rules = NULL;
+        AUTO_VALUE(bytes) stored = {.max = LIFECYCLE_BYTES_MAX};
+        lifecycle_store(sent, &stored);
+        assert_int_equal(lifecycle_load(bytes_slice(&stored), &rules), S3_OK);
+        if (lifecycle_is_extended(rules) != cases[i].is_extended)
+            fail_msg("%s", text);
+    }
+}
+
+static void an_empty_prefix_does_not_widen_a_rule(void **state)
+{
+    (void)state;
+    AUTO(lifecycle) rules = parse(RULES(RULE("<Prefix>a</Prefix>" UNDER("") AFTER("1"))
+                                            RULE(UNDER("a") "<Prefix/>" AFTER("1"))));
+    assert_true(slice_equal_text(rules->rules[0].prefix, "a"));
+    assert_true(slice_equal_text(rules->rules[1].prefix, "a"));
+}
+
+static void all_versions_expire_unless_another_rule_is_sooner(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *rules;
+        bool all_versions;
+    } cases[] = {
+        {RULES(RULE(AFTER("2")) RULE(WHOLLY_AFTER("2"))), true},
+        {RULES(RULE(WHOLLY_AFTER("2")) RULE(AFTER("2"))), true},
+        {RULES(RULE(AFTER("2")) RULE(WHOLLY_AFTER("3"))), false},
+        {RULES(RULE(AFTER("2")) RULE(TAGGED WHOLLY_AFTER("2"))), false},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        const struct lifecycle_rule *rule = NULL;
+        AUTO(lifecycle) rules = parse(cases[i].rules);
+        struct lifecycle_object object = {.modified_ms = NOON};
+        assert_int_equal(lifecycle_expires_ms(rules, &object, DAY, &rule), 103 * DAY);
+        assert_int_equal(rule->all_versions, cases[i].all_versions);
+    }
+}
+
+static void a_delete_marker_has_no_size_and_no_tags(void **state)
+{
+    (void)state;
+    struct lifecycle_object marker = {
+        .key = SLICE_LITERAL("k"), .modified_ms = NOON, .is_marker = true};
+    AUTO(lifecycle) sized = parse(RULES(RULE(LARGE "<Expiration>" MARKER("true") "</Expiration>")));
+    AUTO(lifecycle) tagged =
+        parse(RULES(RULE(TAGGED "<Expiration>" MARKER("true") "</Expiration>")));
+    AUTO(lifecycle) deleted = parse(RULES(RULE(DELETED_FOR("9")) RULE(LARGE DELETED_FOR("3"))
+                                              RULE(UNDER("x") DELETED_FOR("2"))));
+    assert_true(lifecycle_ends_marker(sized, &marker, DAY, NOON));
+    assert_false(lifecycle_ends_marker(tagged, &marker, DAY, UINT64_MAX));
+    assert_int_equal(lifecycle_deleted_expires_ms(sized, &marker, DAY), 0);
+    assert_int_equal(lifecycle_deleted_expires_ms(deleted, &marker, DAY), 104 * DAY);
+    assert_int_equal(lifecycle_soonest_ms(deleted, LIFECYCLE_EXPIRE, NOON, DAY), 103 * DAY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_read_is_written),
+        cmocka_unit_test(rules_that_older_hosts_cannot_read_are_recognized),
+        cmocka_unit_test(an_empty_prefix_does_not_widen_a_rule),
+        cmocka_unit_test(all_versions_expire_unless_another_rule_is_sooner),
+        cmocka_unit_test(a_delete_marker_has_no_size_and_no_tags),
         cmocka_unit_test(omitted_defaults_are_stored_explicitly),
         cmocka_unit_test(a_version_limit_alone_ignores_age),
         cmocka_unit_test(malformed_rules_are_refused),

@@ -213,6 +213,63 @@ static void only_a_lone_delete_marker_is_removed(void **state)
     assert_int_equal(version_count(world), 0);
 }
 
+static struct expire_request with_key(uint64_t stamp, uint64_t latest)
+{
+    return (struct expire_request){
+        .kind = EXPIRE_WITH_KEY, .stamp = stamp, .successor_stamp = latest};
+}
+
+static void the_latest_version_of_an_expired_key_goes_last(void **state)
+{
+    struct world *world = *state;
+    assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_15), OK);
+    for (unsigned is_marker = 0; is_marker < 2; is_marker++) {
+        uint64_t old = put(world);
+        uint64_t latest = is_marker ? delete_version(world, 0) : put(world);
+        assert_int_equal(expire(world, with_key(latest, latest)), ERR_PRECONDITION);
+        assert_int_equal(expire(world, with_key(old, latest)), OK);
+        assert_int_equal(expire(world, with_key(latest, latest)), OK);
+        assert_int_equal(version_count(world), 0);
+    }
+}
+
+static void a_change_of_the_latest_version_saves_an_expired_key(void **state)
+{
+    struct world *world = *state;
+    uint64_t old = put(world);
+    uint64_t latest = put(world);
+    struct expire_request request = with_key(old, latest);
+    assert_int_equal(expire(world, request), ERR_UNSUPPORTED);
+    assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_15), OK);
+    uint64_t newer = put(world);
+    assert_int_equal(expire(world, request), ERR_PRECONDITION);
+    delete_version(world, newer);
+    uint64_t marker = delete_version(world, 0);
+    assert_int_equal(expire(world, request), ERR_PRECONDITION);
+    delete_version(world, marker);
+    assert_int_equal(expire(world, with_key(old, marker)), ERR_PRECONDITION);
+    request.checks_tags = true;
+    request.tags_hash = hash128_of(SLICE_LITERAL("expire"));
+    tag(world, old, SLICE_LITERAL("expire"));
+    assert_int_equal(expire(world, request), ERR_PRECONDITION);
+    tag(world, old, SLICE_LITERAL("keep"));
+    tag(world, latest, SLICE_LITERAL("expire"));
+    assert_int_equal(expire(world, request), OK);
+}
+
+static void more_than_a_hundred_newer_versions_are_counted(void **state)
+{
+    struct world *world = *state;
+    uint64_t oldest = put(world);
+    uint64_t successor = put(world);
+    for (unsigned i = 0; i < 101; i++)
+        put(world);
+    assert_int_equal(expire(world, noncurrent(oldest, successor, 101)), ERR_UNSUPPORTED);
+    assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_15), OK);
+    assert_int_equal(expire(world, noncurrent(oldest, successor, 102)), ERR_PRECONDITION);
+    assert_int_equal(expire(world, noncurrent(oldest, successor, 101)), OK);
+}
+
 static void changed_or_deleted_rules_stop_every_kind(void **state)
 {
     struct world *world = *state;
@@ -397,6 +454,9 @@ int main(void)
         VERSIONED(enough_newer_noncurrent_versions_must_remain),
         VERSIONED(changed_tags_save_a_version),
         VERSIONED(only_a_lone_delete_marker_is_removed),
+        VERSIONED(the_latest_version_of_an_expired_key_goes_last),
+        VERSIONED(a_change_of_the_latest_version_saves_an_expired_key),
+        VERSIONED(more_than_a_hundred_newer_versions_are_counted),
         VERSIONED(changed_or_deleted_rules_stop_every_kind),
         VERSIONED(only_an_upload_that_is_still_idle_is_aborted),
         VERSIONED(a_legal_hold_placed_meanwhile_saves_a_version),

@@ -7,7 +7,7 @@ shale_module(cli_import
             drive_session.c drive_settings.c drive_source.c equivalence.c foreign_policy.c
             history.c iam_copy.c iam_export.c import_command.c import_report.c import_run.c
             key_sync.c listing.c policy_copy.c
-            origin.c properties.c version_copy.c witness.c
+            origin.c properties.c tiers.c version_copy.c witness.c
             ldap_copy.c
     USES node_mc runtime_linux PkgConfig::ZIP
     EXPORTS cli_admin cli_minio_drives http_client s3_remote PkgConfig::CRYPTO PkgConfig::JANSSON)

@@ -13,13 +13,16 @@
 #include "s3/policy.h"
 #include "s3/policy_dialect.h"
 #include "s3/statement.h"
+#include "tiers.h"
 
 #include <inttypes.h>
 
 struct setting {
     const char *title, *subresource;
-    bool by_rule;     /* if the destination refuses the document, its rules are tried one by one */
-    bool is_final;    /* it would act on the copy, or refuse part of it, while the import goes on */
+    bool by_rule;  /* if the destination refuses the document, its rules are tried one by one */
+    bool is_final; /* it would act on the copy, or refuse part of it, while the import goes on */
+    /* Without one of its rules the import is incomplete, because data would outlive its term. */
+    bool needs_all_rules;
     const char *note; /* the finding about a setting that is never copied */
 };
 
@@ -39,6 +42,7 @@ static const struct setting after_objects[] = {
     {.title = "website configuration", .subresource = "website"},
     {.title = "lifecycle configuration",
      .subresource = "lifecycle",
+     .needs_all_rules = true,
      .by_rule = true,
      .is_final = true},
     {.title = "notification configuration",
@@ -174,8 +178,9 @@ static enum err put_rules(struct io *io, struct bucket_job *job, const struct se
             TRY(err);
             continue;
         }
-        JOB_NOTE(job, FINDING_DIFFERS, NULL, "cannot copy rule %u (id \"%s%s\") of the %s: %s",
-                 number, s3_reply_text(node, "ID"), s3_reply_text(node, "Id"), setting->title,
+        JOB_NOTE(job, setting->needs_all_rules ? FINDING_SKIPPED : FINDING_DIFFERS, NULL,
+                 "cannot copy rule %u (id \"%s%s\") of the %s: %s", number,
+                 s3_reply_text(node, "ID"), s3_reply_text(node, "Id"), setting->title,
                  job->import->main.cause);
         xmlUnlinkNode(rule);
         xmlFreeNode(rule);
@@ -220,6 +225,22 @@ static void rename_kms_key(const struct import *import, const struct document *d
     xmlNodeSetContent(s3_reply_child(choice, "KMSMasterKeyID")->children, (const xmlChar *)name);
 }
 
+/* A later run must not call the import complete because an earlier one has copied some rules. */
+static bool lacks_rules(struct bucket_job *job, const struct setting *setting,
+                        const struct document *wanted, const struct document *found)
+{
+    unsigned long all = xmlChildElementCount(wanted->xml.root);
+    unsigned long present = xmlChildElementCount(found->xml.root);
+    if (!setting->needs_all_rules || job->import->replace_settings || !is_set(found) ||
+        present >= all)
+        return false;
+    JOB_NOTE(job, FINDING_SKIPPED, NULL,
+             "the %s has %lu rules at the source, but %lu at the destination; --replace-settings "
+             "replaces it",
+             setting->title, all, present);
+    return true;
+}
+
 /* ERR_EXISTS: the setting was held back, which has been reported. */
 static enum err copy_setting(struct io *io, struct bucket_job *job, const struct setting *setting,
                              bool complete)
@@ -232,10 +253,13 @@ static enum err copy_setting(struct io *io, struct bucket_job *job, const struct
         return OK;
     TRY(read_setting(io, job, &main->destination, setting, &found));
     rename_kms_key(job->import, &wanted);
+    json_auto_t *tiers = tiers_rename(job->import, wanted.xml.root);
     if (is_same(&wanted, &found))
         return OK;
-    if (!should_write(job, setting->title, setting->is_final, is_set(&found), complete))
+    if (lacks_rules(job, setting, &wanted, &found) ||
+        !should_write(job, setting->title, setting->is_final, is_set(&found), complete))
         return ERR_EXISTS;
+    TRY(tiers_add_classes(io, job, tiers));
     enum err err = put_document(io, job, setting, &wanted);
     if (is_refusal(err) && setting->by_rule)
         return put_rules(io, job, setting, &wanted);

@@ -58,6 +58,9 @@ static char *reduce_text(const char *name, const char *text)
     bool is_free_text = strcmp(name, "Prefix") == 0 || strcmp(name, "Value") == 0;
     if (text[0] == '\0' || (!is_free_text && strcmp(text, "false") == 0))
         return NULL;
+    if (strcmp(text, "0") == 0 &&
+        (strcmp(name, "Days") == 0 || strcmp(name, "NoncurrentDays") == 0))
+        return NULL; /* MinIO leaves it out */
     if (strcmp(name, "Date") == 0 && s3_date_parse_extended(slice_of_text(text), &ms))
         return mem_format("@%" PRIu64, ms);
     if (strcmp(name, "Name") == 0 &&
@@ -66,20 +69,32 @@ static char *reduce_text(const char *name, const char *text)
     return leaf(text);
 }
 
+static char *reduce_xml(const xmlNode *element);
+
+/* The conditions of a rule mean the same with and without Filter and And around them. */
+static void add_children(struct terms *terms, const xmlNode *element)
+{
+    for (const xmlNode *node = element->children; node != NULL; node = node->next) {
+        const char *name = (const char *)node->name;
+        if (node->type == XML_TEXT_NODE && node->prev == NULL && node->next == NULL)
+            terms_add(terms, reduce_text((const char *)element->name, (const char *)node->content));
+        else if (node->type != XML_ELEMENT_NODE)
+            continue;
+        else if (strcmp(name, "Filter") == 0 || strcmp(name, "And") == 0)
+            add_children(terms, node);
+        else
+            terms_add(terms, reduce_xml(node));
+    }
+}
+
 /* NULL: the element says nothing. */
 static char *reduce_xml(const xmlNode *element)
 {
     if (element == NULL || strcasecmp((const char *)element->name, "id") == 0)
         return NULL;
-    const char *name = (const char *)element->name;
     struct terms terms = {0};
-    for (const xmlNode *node = element->children; node != NULL; node = node->next) {
-        if (node->type == XML_ELEMENT_NODE)
-            terms_add(&terms, reduce_xml(node));
-        else if (node->type == XML_TEXT_NODE && node->prev == NULL && node->next == NULL)
-            terms_add(&terms, reduce_text(name, (const char *)node->content));
-    }
-    return terms.count > 0 ? terms_join(&terms, name) : NULL;
+    add_children(&terms, element);
+    return terms.count > 0 ? terms_join(&terms, (const char *)element->name) : NULL;
 }
 
 bool equivalent_xml(const xmlNode *a, const xmlNode *b)

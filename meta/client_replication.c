@@ -108,6 +108,8 @@ static void add_report(struct link_report *sum, const struct link_report *part, 
     if (part->error[0] != '\0' && (sum->error[0] == '\0' || part->error_ms < sum->error_ms)) {
         memcpy(sum->error, part->error, sizeof sum->error);
         sum->error_ms = part->error_ms;
+    } else if (sum->error[0] == '\0' && part->error_ms > sum->error_ms) {
+        sum->error_ms = part->error_ms;
     }
 }
 

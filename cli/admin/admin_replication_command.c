@@ -65,6 +65,8 @@ static void print_target(FILE *out, const json_t *target)
     fputc('\n', out);
     print_line(out, "state:", text_of(target, "state"));
     print_line(out, "replicated up to:", up_to[0] != '\0' ? up_to : "not known");
+    if (text_of(target, "last_contact")[0] != '\0')
+        print_line(out, "last contact:", text_of(target, "last_contact"));
     fprintf(out, "  %-18s%" PRIu64 " version%s, %s\n", "backlog:", number_of(backlog, "versions"),
             number_of(backlog, "versions") == 1 ? "" : "s",
             table_size(number_of(backlog, "bytes"), size));
@@ -132,6 +134,7 @@ int admin_replication_status(struct admin_run *run)
         json_auto_t *page = NULL;
         target = mem_format("/replication");
         add_parameter(&target, "bucket", run->word_count > 2 ? run->words[2] : NULL);
+        add_parameter(&target, "check", run->word_count > 2 ? "true" : NULL);
         add_parameter(&target, "after", after);
         TRY(admin_ask(run, "GET", target, &page));
         (void)json_array_extend(targets, json_object_get(page, "targets")); /* it may have none */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "s3/date.h"
+#include "s3/encoded_word.h"
 #include "s3/uri.h"
 
 #include <assert.h>
@@ -12,6 +13,17 @@
 #include <openssl/evp.h>
 
 enum { REGION_CHARS_MAX = 63 };
+
+/* Services disagree about the canonical form of bytes beyond ASCII: Amazon S3 reads them as
+ * ISO 8859-1, and MinIO collapses Unicode spaces. These headers need no signature. */
+static bool is_signed(const struct s3_header *header)
+{
+    return !encoded_word_needed(header->value) ||
+           !(slice_equal_nocase(slice_first(header->name, strlen("content-")),
+                                SLICE_LITERAL("content-")) ||
+             slice_equal_nocase(header->name, SLICE_LITERAL("cache-control")) ||
+             slice_equal_nocase(header->name, SLICE_LITERAL("expires")));
+}
 
 void s3_call_sign(const struct s3_signer *signer, const struct s3_call *call, struct bytes *out,
                   struct s3_chunk_signing *out_signing)
@@ -40,11 +52,16 @@ void s3_call_sign(const struct s3_signer *signer, const struct s3_call *call, st
         bytes_append_format(out, "%.*s%s%.*s\r\n", SLICE_PRINT(headers[i].name),
                             headers[i].value.bytes > 0 ? ": " : ";", SLICE_PRINT(headers[i].value));
     }
+    uint32_t signed_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_signed(&headers[i]))
+            headers[signed_count++] = headers[i];
+    }
     struct s3_head head = {.method = slice_of_text(call->method),
                            .target = slice_of_text(call->target),
                            .version = SLICE_LITERAL("HTTP/1.1"),
                            .headers = headers,
-                           .header_count = count};
+                           .header_count = signed_count};
     bytes_append_text(out, "Authorization: ");
     s3_signer_authorize(signer, &head, out, out_signing);
     bytes_append_text(out, "\r\n");

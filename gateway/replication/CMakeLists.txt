@@ -6,6 +6,7 @@ shale_module(gateway_replication
             replication_target.c sender.c shale_sender.c target_session.c version_source.c wire.c
             wire_check.c pending_writes.c range_barriers.c
             access_gate.c replica_base.c replica_body.c
+            replication_check.c s3_continuity.c s3_encryption.c
             s3_deletion.c s3_history.c s3_probe.c s3_properties.c s3_replica.c s3_sender.c
             s3_upload.c source_read.c verify_data.c verify_pages.c verify_version.c
             minio_operations.c replication_rules.c rule_operations.c

@@ -4,11 +4,15 @@
 #include "base/compare.h"
 #include "base/log.h"
 #include "gateway/replication_identity.h"
+#include "gateway/replication_setup.h"
+#include "runtime/deadline.h"
+#include "s3_continuity.h"
 
 enum {
     HEARTBEAT_MS = 5000,
     HEARTBEAT_MS_PER_LINK = 50, /* many links to one endpoint share 20 heartbeats a second */
     BACKOFF_MS_MIN = 250,
+    IDLE_BACKOFF_MS_MAX = 5 * 60 * 1000,
     METADATA_TIMEOUT_MS = 5000,
     LINK_SENDS_MAX = 32,
     USUAL_SENDS_MAX = 64, /* of small items, to one endpoint */
@@ -144,8 +148,20 @@ static uint64_t heartbeat_ms(const struct active_link *link)
 void active_link_doubt(struct io *io, struct active_link *link)
 {
     link->is_usable = false;
+    link->is_idle = false;
     link->confirmed = 0;
     link->probe_ns = MIN(link->probe_ns, io_now_ns(io) + BACKOFF_MS_MIN * IO_NS_PER_MS);
+}
+
+uint64_t active_link_probe_ns(const struct active_link *link)
+{
+    return link->is_idle ? MAX(link->probe_ns, link->idle_probe_ns) : link->probe_ns;
+}
+
+void active_link_prepare_send(struct io *io, struct active_link *link)
+{
+    if (link->is_idle && io_now_ns(io) > link->probe_ns + heartbeat_ms(link) * IO_NS_PER_MS)
+        active_link_doubt(io, link);
 }
 
 static enum err find_origin(struct io *io, struct active_link *link)
@@ -193,27 +209,56 @@ static struct explanation check_heartbeat(const struct active_link *link,
         error.is_routine = true;
         return error;
     }
-    if (heartbeat->is_read_only && !link->is_site)
-        return explanation_of("the target bucket %s is read-only, because its site is a standby or "
-                              "is switching; replicate to the primary site",
-                              bucket);
-    if (heartbeat->peer.incarnation == 0)
-        return explanation_of(
-            "the target has no bucket %s; repeat `shale admin replication add` to create it",
-            bucket);
-    if (!heartbeat->has_versioning && !link->is_site)
-        return explanation_of("the target bucket %s has no versioning; enable it there, or repeat "
-                              "`shale admin replication add`",
-                              bucket);
-    if (!heartbeat->may_write && !link->is_site)
-        return explanation_of(
-            "the key lacks s3:ReplicateObject for the bucket %s; allow it at the target", bucket);
-    return (struct explanation){0};
+    return link->is_site ? (struct explanation){0} : explanation_of_bucket(heartbeat, bucket);
 }
 
 static bool is_logged(const struct explanation *error)
 {
     return error->text[0] != '\0' && !error->is_routine;
+}
+
+/* Prefers one whose range has recorded another incarnation. */
+static const struct link_queue *choose_queue(struct active_link *link, uint64_t incarnation)
+{
+    const struct link_queue *chosen = NULL;
+    LIST_EACH(struct link_queue, queue, &link->queues, node)
+    {
+        uint64_t recorded = queue->state.peer.incarnation;
+        if (chosen == NULL || (recorded != 0 && recorded != incarnation))
+            chosen = queue;
+    }
+    assert(chosen != NULL);
+    return chosen;
+}
+
+/* Of a bucket at another S3 service. Sets link->redated, unless it returns an error. */
+static struct explanation check_continuity(struct io *io, struct active_link *link,
+                                           struct remote *remote, const struct heartbeat *heartbeat)
+{
+    struct gateway *gateway = link->endpoint->replicator->gateway;
+    const struct link_queue *queue = choose_queue(link, heartbeat->peer.incarnation);
+    struct link_report state = queue->state; /* the queue can end during a request */
+    AUTO_VALUE(bytes) encoded = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    bytes_append(&encoded, bytes_slice(&queue->bucket->config->bytes));
+    struct replication_config config;
+    enum err decoded = replication_config_decode(bytes_slice(&encoded), &config);
+    assert(decoded == OK); /* the queue was made from it */
+    struct continuity_query query = {gateway, remote, &link->target, link->bucket_id,
+                                     &config, &state, heartbeat};
+    enum continuity continuity = CONTINUITY_SAME;
+    struct explanation error = {0};
+    if (s3_continuity_find(io, &query, &continuity, &error) != OK)
+        return error;
+    link->redated = continuity == CONTINUITY_REDATED ? state.peer.incarnation : 0;
+    if (continuity != CONTINUITY_LOST || state.peer.incarnation != heartbeat->peer.incarnation)
+        return error; /* a new incarnation begins the pass by itself */
+    AUTO_VALUE(bytes) cause = {.max = REPLICATION_ERROR_BYTES_MAX};
+    if (WITH_DETACHED_TIMEOUT(io, METADATA_TIMEOUT_MS * IO_NS_PER_MS,
+                              replication_resync(io, gateway, slice_of_text(link->bucket.name),
+                                                 link->target.id, &cause)) == OK)
+        return error;
+    return explanation_of("the target bucket is empty, and cannot be filled again yet: %.*s",
+                          SLICE_PRINT(bytes_slice(&cause)));
 }
 
 static struct explanation ask_target(struct io *io, struct active_link *link)
@@ -238,6 +283,12 @@ static struct explanation ask_target(struct io *io, struct active_link *link)
         endpoint->probe_ns =
             backoff_next_ns(io, &endpoint->backoff_ms, BACKOFF_MS_MIN, HEARTBEAT_MS);
     }
+    if (err == OK && heartbeat.peer.incarnation == 0) {
+        link->redated = 0;
+    } else if (err == OK && link->target.kind == REPLICATION_TO_S3) {
+        error = check_continuity(io, link, remote, &heartbeat);
+        err = error.text[0] != '\0' ? ERR_IO : OK;
+    }
     endpoint_give(io, endpoint, remote);
     if (err == OK)
         error = check_heartbeat(link, &heartbeat);
@@ -254,6 +305,23 @@ static struct explanation ask_target(struct io *io, struct active_link *link)
     return error;
 }
 
+/* A link that cannot send its backlog keeps asking, so that it continues soon. */
+static void begin_idling(struct io *io, struct active_link *link, bool fails)
+{
+    link->is_idle = true;
+    link->idle_probe_ns = io_now_ns(io) + IDLE_HEARTBEAT_MS * IO_NS_PER_MS;
+    if (fails)
+        link->idle_probe_ns =
+            backoff_next_ns(io, &link->idle_backoff_ms, BACKOFF_MS_MIN, IDLE_BACKOFF_MS_MAX);
+    else
+        link->idle_backoff_ms = 0;
+    LIST_EACH(struct link_queue, queue, &link->queues, node)
+    {
+        queue->has_new_contact = !fails;
+        link->is_idle &= !fails || queue->state.oldest_ms == UINT64_MAX;
+    }
+}
+
 static void take_outcome(struct io *io, struct active_link *link, struct explanation error)
 {
     bool fails = error.text[0] != '\0';
@@ -267,6 +335,8 @@ static void take_outcome(struct io *io, struct active_link *link, struct explana
     link->error = error;
     link->has_probed = true;
     link->is_usable = !fails;
+    if (link->target.kind == REPLICATION_TO_S3)
+        begin_idling(io, link, fails);
     if (fails) {
         link->probe_ns = backoff_next_ns(io, &link->backoff_ms, BACKOFF_MS_MIN, heartbeat_ms(link));
     } else {

@@ -1,6 +1,8 @@
 /* See explanation.h. */
 #include "explanation.h"
 
+#include "wire.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -90,6 +92,26 @@ struct explanation explanation_of_remote(const struct remote *remote,
     if (explanation_is_of_item(remote))
         return explanation_of("%s", remote->cause);
     return explanation_of("%.210s; see the status and the log of the target", remote->cause);
+}
+
+struct explanation explanation_of_bucket(const struct heartbeat *heartbeat, const char *bucket)
+{
+    if (heartbeat->is_read_only)
+        return explanation_of("the target bucket %s is read-only, because its site is a standby or "
+                              "is switching; replicate to the primary site",
+                              bucket);
+    if (heartbeat->peer.incarnation == 0)
+        return explanation_of(
+            "the target has no bucket %s; repeat `shale admin replication add` to create it",
+            bucket);
+    if (!heartbeat->has_versioning)
+        return explanation_of("the target bucket %s has no versioning; enable it there, or repeat "
+                              "`shale admin replication add`",
+                              bucket);
+    if (!heartbeat->may_write)
+        return explanation_of(
+            "the key lacks s3:ReplicateObject for the bucket %s; allow it at the target", bucket);
+    return (struct explanation){0};
 }
 
 enum err replication_refuse(struct bytes *out_error, enum err err, const char *format, ...)

@@ -17,6 +17,9 @@ bool explanation_is_of_item(const struct remote *remote);
 /* Why that request has failed, with a remedy. */
 struct explanation explanation_of_remote(const struct remote *remote,
                                          const struct replication_target *target);
+/* Why the bucket that a heartbeat describes cannot take replicas; empty if it can. */
+struct heartbeat;
+struct explanation explanation_of_bucket(const struct heartbeat *heartbeat, const char *bucket);
 
 /* Append to an `out_error` of gateway/replication_target.h, and return `err`. */
 enum err replication_refuse(struct bytes *out_error, enum err err, const char *format, ...)

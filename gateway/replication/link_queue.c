@@ -23,6 +23,17 @@ struct link_queue *link_queue_new(struct linked_bucket *bucket, struct active_li
     return queue;
 }
 
+/* What an idle link knows of its target may be older than what the range knows. */
+static void wake_link(struct io *io, struct link_queue *queue, const struct link_report *state)
+{
+    struct active_link *link = queue->link;
+    if (queue->state.id == 0) /* the queue is new */
+        link->has_probed = false;
+    if (!link->has_probed || state->selection != queue->state.selection ||
+        (!link->is_usable && state->oldest_ms != UINT64_MAX && link->is_idle))
+        active_link_doubt(io, link);
+}
+
 void link_queue_update(struct io *io, struct link_queue *queue, const struct link_report *state,
                        bool has_rule, bool has_news)
 {
@@ -45,6 +56,8 @@ void link_queue_update(struct io *io, struct link_queue *queue, const struct lin
         queue->scans[SCAN_DELETIONS].has_missed = true;
     if (!has_backlog)
         queue->error = (struct explanation){0};
+    if (queue->link->target.kind == REPLICATION_TO_S3)
+        wake_link(io, queue, state);
     queue->state = *state;
     queue->is_stale = false;
     queue->is_dormant = !has_rule && !has_backlog;
@@ -98,9 +111,16 @@ static bool range_is_outdated(const struct link_queue *queue)
             (peer.incarnation != queue->state.peer.incarnation || peer.id != queue->state.peer.id));
 }
 
+/* A report without results does that, if the link has no error before and after it. */
+static bool records_contact(const struct link_queue *queue)
+{
+    return queue->has_new_contact && !queue->is_stale && queue->state.error[0] == '\0' &&
+           error_of(queue).bytes == 0;
+}
+
 static uint64_t report_due_ns(const struct link_queue *queue)
 {
-    if (range_is_outdated(queue))
+    if (range_is_outdated(queue) || records_contact(queue))
         return 0;
     if (queue->result_count == 0)
         return queue->estimate_ns != 0 ? queue->estimate_ns : NEVER_NS;
@@ -162,14 +182,19 @@ static enum err send_report(struct io *io, struct link_queue *queue)
                                         .pass = queue->state.pass,
                                         .error = slice_of_text(error.text),
                                         .results = results};
+    bool is_contact = records_contact(queue);
     bool changes_state = range_is_outdated(queue);
-    gather_results(queue, &report);
+    queue->has_new_contact &= !is_contact;
+    if (!is_contact)
+        gather_results(queue, &report);
     if (link->knows_peer || report.count > 0)
         report.peer = replication_peer_recorded(link->peer);
+    if (link->redated != 0 && link->redated == queue->state.peer.incarnation)
+        report.peer.id = 0; /* so no pass begins; the next report has the id */
     if (estimates)
         gather_estimates(io, queue, &report);
     enum err err = OK;
-    if (changes_state || report.count > 0)
+    if (changes_state || is_contact || report.count > 0)
         err = meta_replication_report(io, meta, worker->task.group, &report);
     LIST_EACH(struct link_send, send, &link->sends, node)
     {
@@ -190,8 +215,9 @@ static enum err send_report(struct io *io, struct link_queue *queue)
 static uint64_t probe_due_ns(const struct link_queue *queue)
 {
     const struct active_link *link = queue->link;
-    return link->is_probing || link->target.is_paused || queue->is_dormant ? NEVER_NS
-                                                                           : link->probe_ns;
+    return link->is_probing || link->target.is_paused || queue->is_dormant
+               ? NEVER_NS
+               : active_link_probe_ns(link);
 }
 
 static uint64_t due_ns(const struct link_queue *queue)
@@ -220,7 +246,7 @@ static void probe(struct io *io, struct active_link *link)
     {
         if (other->endpoint != link->endpoint || other == link || other->is_usable)
             continue;
-        other->probe_ns = 0;
+        other->probe_ns = other->idle_probe_ns = 0;
         schedule_link(io, other);
     }
 }

@@ -166,10 +166,12 @@ static enum err dispatch(struct io *io, const struct link_queue *queue, struct s
     struct service service = link->service;
     config->references++;
     job->config = &config->bytes;
+    job->encryption = link->encryption;
     job->remote = endpoint_take(link->endpoint, &service);
     enum err err = io_visit(io, choose_reactor(io, link->endpoint->replicator), transmit, job);
     endpoint_give(io, link->endpoint, TAKE(job->remote));
     shared_config_unref(config);
+    encryption_choices_merge(&link->encryption, &job->encryption);
     if (err != OK || job->refusals > 0) /* the target may have named another region */
         memcpy(link->service.region, service.region, sizeof service.region);
     return err;
@@ -225,6 +227,7 @@ static void take_outcome(struct io *io, struct link_send *send, const struct sen
     totals->sent_bytes += job->sent_bytes;
     totals->refusals += job->refusals;
     send->is_outdated |= err != OK;
+    queue->link->is_idle &= job->sent_versions == 0; /* a heartbeat shows which bucket has them */
     if (send->item.is_early) { /* the link's error and backoff decide the fate of the cut */
         if (err != OK)
             queue->scans[item_is_large(&send->item) ? SCAN_LARGE : SCAN_SMALL].blocked_ns =

@@ -132,6 +132,7 @@ static bool take_item(struct io *io, struct page_run *run, const struct replicat
         leave_to_large_scan(&queue->scans[SCAN_LARGE], item->position);
         return true;
     }
+    active_link_prepare_send(io, queue->link);
     if (!await_connection(io, run, item))
         return false;
     if (link_send_excludes(io, queue, item)) /* by another range, meanwhile */

@@ -7,6 +7,7 @@
 #include "meta/lost_found_bucket.h"
 #include "ownership.h"
 #include "s3/name.h"
+#include "s3_probe.h"
 #include "target_session.h"
 
 #include <inttypes.h>
@@ -219,6 +220,11 @@ static enum err check_target(struct io *io, struct addition *addition)
                                  addition->error));
     TRY(target_session_probe(io, session, addition->gateway, request->storage_class,
                              addition->error));
+    struct explanation error;
+    if (session->target.kind == REPLICATION_TO_S3 && addition->outcome->has_object_lock &&
+        s3_probe_object_lock(io, &session->remote, &session->target,
+                             &session->heartbeat.has_object_lock, &error) != OK)
+        return replication_refuse(addition->error, ERR_IO, "%s", error.text);
     addition->outcome->may_unlock = session->heartbeat.may_unlock;
     const char *obstacle = find_obstacle(addition);
     return obstacle == NULL ? OK : replication_refuse(addition->error, ERR_IO, "%s", obstacle);

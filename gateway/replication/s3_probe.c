@@ -3,8 +3,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-
-enum { UNKNOWN_INCARNATION = 1 };
+#include "s3/date.h"
+#include "s3_continuity.h"
 
 /* Whether the service will respond the same next time. */
 static bool is_definite(const struct remote *remote)
@@ -27,25 +27,40 @@ static enum err get_setting(struct io *io, struct remote *remote,
         &(struct remote_request){.method = "GET", .bucket = target->bucket, .query = query});
 }
 
-/* Only ListBuckets shows when a bucket was created, and the key need not be allowed to call it. */
-static enum err find_incarnation(struct io *io, struct remote *remote,
-                                 const struct replication_target *target, uint64_t *out_incarnation)
+enum err s3_probe_read_list(struct io *io, struct remote *remote, const char *bucket,
+                            const char *query)
 {
-    AUTO_STRING query = s3_call_parameter("prefix", target->bucket);
     size_t bytes_max = remote->body.max;
-    remote->body.max = REMOTE_DOCUMENT_BYTES_MAX; /* most services ignore the prefix */
-    enum err err =
-        remote_call(io, remote, &(struct remote_request){.method = "GET", .query = query});
+    remote->body.max = REMOTE_DOCUMENT_BYTES_MAX;
+    enum err err = remote_call(
+        io, remote, &(struct remote_request){.method = "GET", .bucket = bucket, .query = query});
     bytes_deinit(&remote->body);
     remote->body = (struct bytes){.max = bytes_max};
-    if (err != OK && !is_definite(remote))
-        return ERR_IO;
+    if (err == OK)
+        return OK;
+    return is_definite(remote) ? ERR_UNSUPPORTED : ERR_IO;
+}
+
+/* Only ListBuckets shows when a bucket was created, and the key need not be allowed to call it. */
+static enum err find_incarnation(struct io *io, struct remote *remote,
+                                 const struct replication_target *target,
+                                 struct heartbeat *heartbeat)
+{
+    AUTO_STRING query = s3_call_parameter("prefix", target->bucket); /* most services ignore it */
+    enum err err = s3_probe_read_list(io, remote, NULL, query);
+    if (err == ERR_IO)
+        return err;
     const xmlNode *list = err == OK ? s3_reply_child(remote->reply.root, "Buckets") : NULL;
-    *out_incarnation = UNKNOWN_INCARNATION;
+    heartbeat->peer.incarnation = UNDATED_INCARNATION;
     for (const xmlNode *node = list != NULL ? list->children : NULL; node != NULL;
          node = node->next) {
-        if (s3_reply_is(node, "Bucket") && strcmp(s3_reply_text(node, "Name"), target->bucket) == 0)
-            *out_incarnation = hash64_of(slice_of_text(s3_reply_text(node, "CreationDate"))) | 2;
+        if (!s3_reply_is(node, "Bucket") ||
+            strcmp(s3_reply_text(node, "Name"), target->bucket) != 0)
+            continue;
+        struct slice date = slice_of_text(s3_reply_text(node, "CreationDate"));
+        heartbeat->peer.incarnation = hash64_of(date) | 2;
+        if (!s3_date_parse_extended(date, &heartbeat->created_ms))
+            heartbeat->created_ms = 0;
     }
     return OK;
 }
@@ -90,12 +105,18 @@ enum err s3_probe(struct io *io, struct remote *remote, const struct replication
     if (err != OK)
         return explain_versioning(remote, target, err, out_error);
     heartbeat.has_versioning = strcmp(s3_reply_text(remote->reply.root, "Status"), "Enabled") == 0;
-    if (get_setting(io, remote, target, "object-lock=") == ERR_IO)
-        return fail(remote, target, out_error);
-    heartbeat.has_object_lock =
-        strcmp(s3_reply_text(remote->reply.root, "ObjectLockEnabled"), "Enabled") == 0;
-    if (find_incarnation(io, remote, target, &heartbeat.peer.incarnation) != OK)
+    if (find_incarnation(io, remote, target, &heartbeat) != OK)
         return fail(remote, target, out_error);
     *out_heartbeat = heartbeat;
+    return OK;
+}
+
+enum err s3_probe_object_lock(struct io *io, struct remote *remote,
+                              const struct replication_target *target, bool *out_has_lock,
+                              struct explanation *out_error)
+{
+    if (get_setting(io, remote, target, "object-lock=") == ERR_IO)
+        return fail(remote, target, out_error);
+    *out_has_lock = strcmp(s3_reply_text(remote->reply.root, "ObjectLockEnabled"), "Enabled") == 0;
     return OK;
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "s3/date.h"
 #include "s3/encoded_word.h"
+#include "s3/name.h"
 #include "s3/tagging.h"
 #include "s3/uri.h"
 #include "s3/xml.h"
@@ -40,24 +41,78 @@ static uint64_t retained_until_ms(const struct object_lock *lock, uint64_t now_m
 
 /* --- a new replica --- */
 
+static bool is_user_metadata(struct slice name)
+{
+    /* An object that was copied back has a label. */
+    return slice_starts_with(name, SLICE_LITERAL("x-amz-meta-")) &&
+           !slice_equal_text(name, REPLICA_LABEL_HEADER);
+}
+
+/* MinIO counts the prefix of each name, and values as they are sent. */
+static void count_attribute(void *context, struct slice name, struct slice value)
+{
+    if (is_user_metadata(name))
+        *(size_t *)context +=
+            name.bytes + (encoded_word_needed(value) ? encoded_word_bytes(value) : value.bytes);
+}
+
+bool replica_needs_directive(const struct object *object)
+{
+    struct replicated_version version = replicated_version_of(object);
+    AUTO_VALUE(bytes) label = {.max = S3_METADATA_BYTES_MAX};
+    replica_label_append(&label, replica_label_of(&version));
+    size_t bytes = strlen(REPLICA_LABEL_HEADER) + label.bytes;
+    attributes_for_each(object->attributes, count_attribute, &bytes);
+    return bytes > S3_METADATA_BYTES_MAX;
+}
+
+/* It must be signed, so it must be ASCII. RFC 3987 §3.1. */
+static void append_location(struct bytes *headers, struct slice location)
+{
+    for (size_t i = 0; i < location.bytes; i++) {
+        if (location.data[i] < 0x80)
+            bytes_append_byte(headers, location.data[i]);
+        else
+            bytes_append_format(headers, "%%%02X", location.data[i]);
+    }
+}
+
 static void append_attribute(void *context, struct slice name, struct slice value)
 {
     struct bytes *headers = context;
-    if (slice_equal_text(name, REPLICA_LABEL_HEADER)) /* of an object that was copied back */
+    if (slice_equal_text(name, REPLICA_LABEL_HEADER) || slice_equal_text(name, "cache-control"))
         return;
     bytes_append_format(headers, "%.*s: ", SLICE_PRINT(name));
-    if (slice_starts_with(name, SLICE_LITERAL("x-amz-meta-")) && encoded_word_needed(value))
+    if (is_user_metadata(name) && encoded_word_needed(value))
         encoded_word_append(headers, value);
+    else if (slice_equal_text(name, "x-amz-website-redirect-location"))
+        append_location(headers, value);
     else
         bytes_append(headers, value);
     bytes_append_text(headers, "\r\n");
 }
 
-void replica_append_headers(struct bytes *headers, const struct object *object, uint64_t now_ms)
+/* With the object's Cache-Control. */
+static void append_label(struct bytes *headers, const struct object *object, bool as_directive)
 {
     struct replicated_version version = replicated_version_of(object);
-    struct tag_list tags = tags_of(object);
+    struct slice cache_control = attributes_find(object->attributes, "cache-control");
+    (void)replica_label_take(&cache_control); /* of an object that was copied back */
+    if (cache_control.bytes > 0)
+        bytes_append_format(headers, "cache-control: %.*s%s", SLICE_PRINT(cache_control),
+                            as_directive ? ", " : "\r\n");
+    else if (as_directive)
+        bytes_append_text(headers, "cache-control: ");
+    bytes_append_text(headers, as_directive ? REPLICA_LABEL_DIRECTIVE : REPLICA_LABEL_HEADER ": ");
     replica_label_append(headers, replica_label_of(&version));
+    bytes_append_text(headers, "\r\n");
+}
+
+void replica_append_headers(struct bytes *headers, const struct object *object, uint64_t now_ms,
+                            bool may_use_directive)
+{
+    struct tag_list tags = tags_of(object);
+    append_label(headers, object, may_use_directive && replica_needs_directive(object));
     attributes_for_each(object->attributes, append_attribute, headers);
     for (uint32_t i = 0; i < tags.count; i++) {
         bytes_append_text(headers, i == 0 ? "x-amz-tagging: " : "&");
@@ -88,8 +143,7 @@ struct metadata_check {
 static void check_attribute(void *context, struct slice name, struct slice value)
 {
     struct metadata_check *check = context;
-    if (!slice_starts_with(name, SLICE_LITERAL("x-amz-meta-")) ||
-        slice_equal_text(name, REPLICA_LABEL_HEADER) || value.bytes == 0)
+    if (!is_user_metadata(name) || value.bytes == 0)
         return;
     AUTO_STRING header = slice_to_text(name);
     struct slice found = remote_header(check->remote, header);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "runtime/sync.h"
 #include "s3/date.h"
 
 #include <inttypes.h>
@@ -14,11 +15,10 @@ struct replica_label replica_label_of(const struct replicated_version *version)
     return (struct replica_label){version->stamp, version->modified_ms, version->clocks.attributes};
 }
 
-void replica_label_append(struct bytes *headers, struct replica_label label)
+void replica_label_append(struct bytes *out, struct replica_label label)
 {
-    bytes_append_format(headers,
-                        REPLICA_LABEL_HEADER ": %016" PRIx64 "-%" PRIu64 "-%" PRIu64 "\r\n",
-                        label.stamp, label.modified_ms, label.attributes_clock);
+    bytes_append_format(out, "%016" PRIx64 "-%" PRIu64 "-%" PRIu64, label.stamp, label.modified_ms,
+                        label.attributes_clock);
 }
 
 struct replica_label replica_label_parse(struct slice text)
@@ -31,6 +31,21 @@ struct replica_label replica_label_parse(struct slice text)
         return (struct replica_label){0};
     for (size_t i = 0; i < sizeof stamp; i++)
         label.stamp = label.stamp << 8 | stamp[i];
+    return label;
+}
+
+struct replica_label replica_label_take(struct slice *cache_control)
+{
+    size_t start = cache_control->bytes;
+    while (start > 0 && cache_control->data[start - 1] != ',')
+        start--;
+    struct slice last = slice_trim(slice_skip(*cache_control, start));
+    if (!slice_starts_with(last, SLICE_LITERAL(REPLICA_LABEL_DIRECTIVE)))
+        return (struct replica_label){0};
+    struct replica_label label =
+        replica_label_parse(slice_skip(last, strlen(REPLICA_LABEL_DIRECTIVE)));
+    if (label.stamp != 0)
+        *cache_control = slice_first(*cache_control, start > 0 ? start - 1 : 0);
     return label;
 }
 
@@ -63,6 +78,7 @@ enum err remote_key_refuse(struct remote_key *key, struct explanation reason)
 {
     key->failure = reason;
     key->is_refusal = true;
+    key->suspicion = (struct explanation){0};
     return ERR_IO;
 }
 
@@ -84,6 +100,31 @@ static void explain(struct remote_key *key, const struct remote_request *request
                                       "replication add` with another --storage-class");
     else
         key->failure = explanation_of_remote(remote, key->target);
+    /* The credentials or a proxy can cause these, but so can one object's key, headers or state. */
+    bool is_ambiguous = remote->status == 500 || (key->result == ERR_INVALID &&
+                                                  (remote->status == 400 || remote->status == 403));
+    if (key->is_refusal || !is_ambiguous)
+        key->suspicion = (struct explanation){0};
+    else if (strcmp(remote->code, "SignatureDoesNotMatch") == 0)
+        key->suspicion = explanation_of(
+            "the target accepts the credentials, but not the signature for this object; check its "
+            "key and headers for characters that the target or a proxy changes");
+    else if (strcmp(request->method, "HEAD") == 0)
+        key->suspicion = key->failure;
+    else
+        key->suspicion = explanation_of("%s", remote->cause);
+}
+
+void remote_key_attribute_failure(struct io *io, struct remote_key *key)
+{
+    struct explanation suspicion = key->suspicion;
+    if (suspicion.text[0] == '\0')
+        return;
+    key->suspicion = (struct explanation){0};
+    struct remote_request request = {
+        .method = "GET", .bucket = key->target->bucket, .query = "versioning="};
+    key->is_refusal = remote_call(io, key->remote, &request) == OK;
+    key->failure = key->is_refusal ? suspicion : explanation_of_remote(key->remote, key->target);
 }
 
 enum err remote_key_call(struct io *io, struct remote_key *key, struct remote_request request)
@@ -102,6 +143,39 @@ enum err remote_key_call(struct io *io, struct remote_key *key, struct remote_re
         return OK;
     explain(key, &request);
     return ERR_IO;
+}
+
+enum err remote_key_explain_upload(struct remote_key *key, enum err err)
+{
+    return err == ERR_LIMIT ? remote_key_refuse(key, explanation_of("%s", key->remote->cause))
+                            : err;
+}
+
+struct abortion {
+    struct remote *remote;
+    struct remote_request request;
+};
+
+static void abort_upload(struct io *io, void *argument)
+{
+    struct abortion *abortion = argument;
+    struct service *shared = abortion->remote->service;
+    struct service own = *shared;
+    own.timeout_ms = 2000; /* a shutdown waits for it */
+    abortion->remote->service = &own;
+    (void)remote_call(io, abortion->remote, &abortion->request); /* or it is left to lifecycle */
+    abortion->remote->service = shared;
+}
+
+void remote_key_abort_upload(struct io *io, const struct remote_key *key, const char *query)
+{
+    struct abortion abortion = {
+        key->remote,
+        {.method = "DELETE", .bucket = key->target->bucket, .key = key->key, .query = query}};
+    struct fiber_group group;
+    fiber_group_init(&group);
+    if (fiber_group_spawn(io, &group, abort_upload, &abortion) == OK)
+        fiber_group_wait(io, &group);
 }
 
 char *remote_key_query(const char *subresource, const char *id)
@@ -145,9 +219,11 @@ enum err replica_read(struct io *io, struct remote_key *key, const char *id,
         *out_replica = (struct replica){.kind = is_absent ? REPLICA_ABSENT : REPLICA_UNREADABLE};
         return OK;
     }
+    struct replica_label label = replica_label_parse(remote_header(remote, REPLICA_LABEL_HEADER));
+    struct slice cache_control = remote_header(remote, "Cache-Control");
     *out_replica =
         (struct replica){.kind = REPLICA_PRESENT,
-                         .label = replica_label_parse(remote_header(remote, REPLICA_LABEL_HEADER)),
+                         .label = label.stamp != 0 ? label : replica_label_take(&cache_control),
                          .lock = lock_of_response(remote),
                          .has_tags = remote_header(remote, "x-amz-tagging-count").bytes > 0};
     return OK;

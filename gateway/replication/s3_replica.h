@@ -9,6 +9,8 @@
 #include "gateway/s3_listing.h"
 
 #define REPLICA_LABEL_HEADER "x-amz-meta-shale-source-version"
+/* In Cache-Control, if the user metadata leaves no room. Caches ignore it (RFC 9111 §5.2.3). */
+#define REPLICA_LABEL_DIRECTIVE "shale-source-version="
 
 /* Which version a replica was made from. Stamps alone repeat in other clusters. */
 struct replica_label {
@@ -16,10 +18,12 @@ struct replica_label {
     uint64_t attributes_clock; /* S3 cannot change metadata, so a change needs another replica */
 };
 struct replica_label replica_label_of(const struct replicated_version *version);
-/* Append its header line. */
-void replica_label_append(struct bytes *headers, struct replica_label label);
+/* Append its text. */
+void replica_label_append(struct bytes *out, struct replica_label label);
 /* Safe on any bytes. Zero if `text` is no label. */
 struct replica_label replica_label_parse(struct slice text);
+/* Remove a label from the end of a Cache-Control value, and return it. Zero if it has none. */
+struct replica_label replica_label_take(struct slice *cache_control);
 
 enum replica_kind {
     REPLICA_UNKNOWN = 0, /* it has been listed, but not read */
@@ -49,6 +53,8 @@ struct remote_key {
 
     struct explanation failure;
     bool is_refusal; /* the failure concerns only this key */
+    /* Otherwise, if not empty: the reason of a refusal, should the bucket prove to be usable. */
+    struct explanation suspicion;
     enum err result; /* of the last remote_call */
 
     /* The part of its history that has been listed, newest first. */
@@ -64,6 +70,13 @@ void remote_key_deinit(struct remote_key *key);
 enum err remote_key_call(struct io *io, struct remote_key *key, struct remote_request request);
 /* Set `failure` as a refusal, and return ERR_IO. */
 enum err remote_key_refuse(struct remote_key *key, struct explanation reason);
+/* After an ERR_IO with a suspicion: ask the bucket, which makes the failure a refusal or explains
+ * it better. */
+void remote_key_attribute_failure(struct io *io, struct remote_key *key);
+/* Pass on the result of a function of gateway/remote_upload.h, as OK or ERR_IO. */
+enum err remote_key_explain_upload(struct remote_key *key, enum err err);
+/* Try for a moment, even if the fiber is canceled. It leaves `failure` as it is. */
+void remote_key_abort_upload(struct io *io, const struct remote_key *key, const char *query);
 /* "SUBRESOURCE=&versionId=ID", for the caller to free. Both can be NULL, and so can the result. */
 char *remote_key_query(const char *subresource, const char *id);
 
@@ -99,8 +112,12 @@ void replica_etag_text(const struct object_etag *etag, char out[ETAG_TEXT_BYTES]
 
 /* --- s3_properties.c --- */
 
-/* Append the header lines that give a new replica its label, metadata, tags and lock. */
-void replica_append_headers(struct bytes *headers, const struct object *object, uint64_t now_ms);
+/* Append the header lines that give a new replica its label, metadata, tags and lock. Without
+ * `may_use_directive`, the label is always user metadata. */
+void replica_append_headers(struct bytes *headers, const struct object *object, uint64_t now_ms,
+                            bool may_use_directive);
+/* Whether its user metadata leaves no room for the label, by the strictest count of any service. */
+bool replica_needs_directive(const struct object *object);
 /* Whether the response of replica_read has the user metadata of `object`. */
 bool replica_has_metadata(const struct remote *remote, const struct object *object);
 enum err replica_compare_tags(struct io *io, struct remote_key *key, const char *id,

@@ -87,6 +87,7 @@ static enum err write_version(struct io *io, struct key_job *run, const struct o
             explanation_of(DOUBT_BEFORE_STAMP "%016" PRIx64 "%s" DOUBT_BEFORE_TIME "%s",
                            object->stamp, object->is_marker ? " (" DOUBT_OF_MARKER ")" : "", until);
         run->key.is_refusal = false;
+        run->key.suspicion = (struct explanation){0};
     }
     TRY(err);
     forget_target(run);
@@ -182,12 +183,21 @@ static enum err send_deletion(struct io *io, struct key_job *run, const struct s
     return err;
 }
 
+/* Whether the error is the target's, and concerns only this key. */
+static bool is_refusal(struct io *io, struct key_job *run, enum err err)
+{
+    if (err != ERR_IO)
+        return false;
+    remote_key_attribute_failure(io, &run->key);
+    return run->key.is_refusal;
+}
+
 /* OK if the error concerns only this item. */
-static enum err settle_step(struct key_job *run, struct step *step, enum err err)
+static enum err settle_step(struct io *io, struct key_job *run, struct step *step, enum err err)
 {
     if (err == OK || err == ERR_NOT_FOUND) {
         step->state = err == OK ? STEP_DONE : STEP_GONE;
-    } else if (err == ERR_CORRUPT || (err == ERR_IO && run->key.is_refusal)) {
+    } else if (err == ERR_CORRUPT || is_refusal(io, run, err)) {
         step->state = STEP_REFUSED;
         step->reason =
             err == ERR_IO
@@ -321,7 +331,7 @@ static enum err plan(struct io *io, struct key_job *run)
         if (err == OK)
             step->version = replicated_version_of(step->object);
         else
-            TRY(settle_step(run, step, err));
+            TRY(settle_step(io, run, step, err));
     }
     qsort(run->steps, run->count, sizeof *run->steps, by_execution);
     return OK;
@@ -343,8 +353,8 @@ static enum err execute(struct io *io, struct key_job *run)
 {
     for (uint32_t i = 0; i < run->job->item_count; i++) {
         struct slice reason = run->job->items[i].reason;
-        if (reason.bytes > 0)
-            TRY(read_current(io, run));
+        enum err err = is_doubt(reason) ? read_current(io, run) : OK;
+        TRY(is_refusal(io, run, err) ? OK : err); /* then the doubt lasts until it expires */
         if (is_in_doubt(io, run, reason))
             refuse_all(run, STEP_OPEN, explanation_of("%.*s", SLICE_PRINT(reason)));
     }
@@ -356,7 +366,7 @@ static enum err execute(struct io *io, struct key_job *run)
         enum err err = step->item->is_deletion   ? send_deletion(io, run, step)
                        : step->version.is_marker ? send_marker(io, run, step)
                                                  : send_version(io, run, step);
-        TRY(settle_step(run, step, err));
+        TRY(settle_step(io, run, step, err));
         has_done |= step->state == STEP_DONE;
     }
     /* The job of an item that has failed before may well fail again, and then end nothing. */
@@ -365,7 +375,7 @@ static enum err execute(struct io *io, struct key_job *run)
     if (!has_done || is_followed || ends_with_current(run))
         return OK;
     enum err err = restore_latest(io, run);
-    if (err != ERR_CORRUPT && (err != ERR_IO || !run->key.is_refusal))
+    if (err != ERR_CORRUPT && !is_refusal(io, run, err))
         return err;
     refuse_all(
         run, STEP_DONE,

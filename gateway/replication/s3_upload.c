@@ -6,6 +6,7 @@
 #include "base/md5.h"
 #include "base/text.h"
 #include "gateway/remote_upload.h"
+#include "meta/features.h"
 #include "source_read.h"
 
 enum {
@@ -146,12 +147,6 @@ static enum err send_range(struct io *io, struct transfer *transfer, struct rang
 
 /* --- parts --- */
 
-static enum err explain_upload(struct remote_key *key, enum err err)
-{
-    return err == ERR_LIMIT ? remote_key_refuse(key, explanation_of("%s", key->remote->cause))
-                            : err;
-}
-
 static enum err send_parts(struct io *io, struct transfer *transfer)
 {
     uint64_t total = transfer->object->bytes;
@@ -162,43 +157,19 @@ static enum err send_parts(struct io *io, struct transfer *transfer)
         TRY(send_range(io, transfer, (struct range){.offset = offset, .bytes = bytes}));
     }
     struct remote_request request = {.is_sent_once = true};
-    return explain_upload(transfer->key, remote_upload_complete(io, &transfer->upload, request));
-}
-
-struct abortion {
-    struct remote *remote;
-    struct remote_request request;
-};
-
-static void abort_upload(struct io *io, void *argument)
-{
-    struct abortion *abortion = argument;
-    struct service *shared = abortion->remote->service;
-    struct service own = *shared;
-    own.timeout_ms = 2000; /* a shutdown waits for it */
-    abortion->remote->service = &own;
-    (void)remote_call(io, abortion->remote, &abortion->request); /* or it is left to lifecycle */
-    abortion->remote->service = shared;
+    return remote_key_explain_upload(transfer->key,
+                                     remote_upload_complete(io, &transfer->upload, request));
 }
 
 static enum err send_multipart(struct io *io, struct transfer *transfer)
 {
     struct remote_key *key = transfer->key;
     struct remote_upload *upload = &transfer->upload;
-    TRY(explain_upload(key, remote_upload_begin(io, upload, bytes_slice(&transfer->headers))));
+    TRY(remote_key_explain_upload(
+        key, remote_upload_begin(io, upload, bytes_slice(&transfer->headers))));
     enum err err = send_parts(io, transfer);
-    if (err == OK)
-        return OK;
-    /* On a fiber of its own, because this one may have been canceled. */
-    struct abortion abortion = {key->remote,
-                                {.method = "DELETE",
-                                 .bucket = key->target->bucket,
-                                 .key = key->key,
-                                 .query = upload->query}};
-    struct fiber_group group;
-    fiber_group_init(&group);
-    if (fiber_group_spawn(io, &group, abort_upload, &abortion) == OK)
-        fiber_group_wait(io, &group);
+    if (err != OK)
+        remote_key_abort_upload(io, key, upload->query);
     return err;
 }
 
@@ -207,14 +178,18 @@ static enum err send_multipart(struct io *io, struct transfer *transfer)
 static enum err prepare_headers(struct io *io, struct transfer *transfer)
 {
     struct bytes *headers = &transfer->headers;
-    const char *algorithm = sse_algorithm_name(transfer->encryption.settings.mode);
+    enum sse_mode mode = transfer->encryption.settings.mode;
+    uint32_t level = 0; /* a host of an earlier release would not recognize the replica */
+    if (replica_needs_directive(transfer->object) &&
+        meta_feature_level(io, transfer->job->context->gateway->options.meta, &level) != OK)
+        return ERR_BUSY;
     char storage_class[STORAGE_CLASS_NAME_BYTES_MAX + 1];
     job_storage_class(transfer->job, transfer->object, storage_class);
-    replica_append_headers(headers, transfer->object, io_wall_ms(io));
+    replica_append_headers(headers, transfer->object, io_wall_ms(io), level >= FEATURE_LEVEL_15);
     if (storage_class[0] != '\0')
         bytes_append_format(headers, "x-amz-storage-class: %s\r\n", storage_class);
-    if (algorithm != NULL) /* with the target's default key */
-        bytes_append_format(headers, SSE_HEADER ": %s\r\n", algorithm);
+    if (mode != SSE_NONE)
+        TRY(s3_encryption_append(io, transfer->key, mode, &transfer->job->encryption, headers));
     size_t count = 0;
     for (size_t i = 0; i < headers->bytes; i++)
         count += headers->data[i] == '\n';

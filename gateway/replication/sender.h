@@ -5,6 +5,7 @@
 #include "context.h"
 #include "explanation.h"
 #include "meta/storage_class.h"
+#include "s3_encryption.h"
 #include "wire.h"
 
 /* This host's share of a link's rate limit. */
@@ -36,6 +37,7 @@ struct send_job {
     /* The cut was replaced after the target had asked for the data. The link works, and must say
      * so, or every further cut would be replaced too. */
     bool is_overtaken;
+    struct encryption_choices encryption; /* a copy of the link's, which then adopts it */
 
     /* For the functions below. */
     const struct bytes *config; /* of the bucket, when the job began */

@@ -99,6 +99,7 @@ enum err target_session_probe(struct io *io, struct target_session *session,
     session->service =
         sender_service(gateway->options.remote_transport, target, &session->credentials);
     session->service.timeout_ms = CALL_TIMEOUT_MS;
+    session->service.fails_fast = session->keeps_deadline;
     if (target->ca.bytes > 0)
         TRY(http_trust_parse_authorities(target->ca, &session->service.trust));
     if (target->https)

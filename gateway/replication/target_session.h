@@ -13,6 +13,7 @@ struct target_session {
     struct lane *lane;
     struct remote remote;
     struct heartbeat heartbeat;
+    bool keeps_deadline; /* that of the fiber also limits the requests */
 };
 void target_session_deinit(struct target_session *session);
 

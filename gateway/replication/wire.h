@@ -52,6 +52,7 @@ struct heartbeat {
     bool may_write, may_delete, may_unlock, may_enable_versioning;
     bool has_class;          /* the storage class that the request has named, if any */
     bool may_have_lost_data; /* in any bucket */
+    uint64_t created_ms;     /* only at other S3 services; 0: unknown */
 };
 void heartbeat_encode(struct bytes *out, const struct heartbeat *heartbeat);
 /* Safe on any bytes. ERR_CORRUPT. */

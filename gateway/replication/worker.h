@@ -109,6 +109,12 @@ struct active_link {
     bool knows_peer; /* from the last heartbeat, even if the bucket is unusable */
     bool is_usable;  /* the last heartbeat has succeeded, and no send has failed since */
     uint64_t probe_ns, backoff_ms;
+
+    /* Only at other S3 services. */
+    bool is_idle; /* nothing has happened since the last heartbeat, so the next one is late */
+    uint64_t idle_probe_ns, idle_backoff_ms;
+    uint64_t redated; /* a former incarnation of the same bucket, or 0 */
+    struct encryption_choices encryption;
 };
 
 /* The link with this target, which is created if necessary. It lasts while it has queues. */
@@ -122,6 +128,10 @@ bool active_link_configure(struct active_link *link, const struct replication_li
 bool active_link_probe(struct io *io, struct active_link *link);
 /* Send nothing more until a heartbeat has succeeded. */
 void active_link_doubt(struct io *io, struct active_link *link);
+/* When the next heartbeat is due. */
+uint64_t active_link_probe_ns(const struct active_link *link);
+/* Before a send. After a pause, the link becomes unusable until a heartbeat has succeeded. */
+void active_link_prepare_send(struct io *io, struct active_link *link);
 bool active_link_may_send(const struct active_link *link, bool is_large);
 /* Otherwise, whether a small item may have a wide send: one beyond the usual number. */
 bool active_link_may_widen(const struct active_link *link);
@@ -148,6 +158,7 @@ struct link_queue {
     struct active_link *link;
     struct link_report state; /* as the range had it */
     bool is_stale;            /* a report has changed that since */
+    bool has_new_contact;     /* with another S3 service, which the range has yet to record */
     bool is_dormant;          /* it has neither a rule nor a backlog */
     uint64_t copying_ms;      /* when this host found the present pass unfinished, or 0 */
 

@@ -414,14 +414,19 @@ static enum err apply_report(struct change *change, const struct replication_rep
     if (link == NULL)
         return FAIL(ERR_NOT_FOUND, "no such link");
     links.is_changed = true;
-    if (report->error.bytes == 0 || link->error.bytes == 0)
+    bool has_contacts = change_has_feature(change, (enum feature)FEATURE_LEVEL_15);
+    if ((report->error.bytes > 0) != (link->error.bytes > 0))
         link->error_ms = report->error.bytes > 0 ? change->wall_ms : 0;
+    else if (has_contacts && report->error.bytes == 0 && report->count == 0 &&
+             report->peer.incarnation != 0)
+        link->error_ms = change->wall_ms;
     link->error = report->error;
     if (report->peer.incarnation != 0) {
         bool is_first =
             link->peer.incarnation == 0 || (link->peer.incarnation == INCARNATION_UNSEEN &&
                                             change->applied.cuts.stage == CUT_RECEIVING);
-        if (!is_first && link->peer.incarnation != report->peer.incarnation)
+        bool is_redated = has_contacts && report->peer.id == 0;
+        if (!is_first && !is_redated && link->peer.incarnation != report->peer.incarnation)
             link_begin_pass(&links, link);
         link->peer = report->peer;
     }

@@ -63,8 +63,9 @@ static enum err show_bucket(struct io *io, struct call *call)
     TRY(meta_bucket_find(io, call->meta, call->bucket, &bucket));
     uint64_t site_ms_max = 0;
     TRY(site_link_time_max(io, call->site, &site_ms_max));
-    return replication_status_describe(io, call->meta, &bucket, FAILURES_OF_BUCKET_MAX, site_ms_max,
-                                       targets);
+    struct gateway *checker = admin_query_switch(call->query, "check") ? call->gateway : NULL;
+    return replication_status_describe(io, call->meta, checker, &bucket, FAILURES_OF_BUCKET_MAX,
+                                       site_ms_max, targets);
 }
 
 /* The buckets of a page that have links. */
@@ -105,8 +106,9 @@ static enum err find_linked(struct io *io, struct slice after, struct linked_pag
 static enum err describe_linked(struct io *io, uint32_t index, void *context)
 {
     struct linked_page *page = context;
-    return replication_status_describe(io, page->meta, &page->buckets[index], FAILURES_IN_LIST_MAX,
-                                       page->site_ms_max, json_array_get(page->targets, index));
+    return replication_status_describe(io, page->meta, NULL, &page->buckets[index],
+                                       FAILURES_IN_LIST_MAX, page->site_ms_max,
+                                       json_array_get(page->targets, index));
 }
 
 static enum err show(struct io *io, struct call *call)
@@ -116,6 +118,8 @@ static enum err show(struct io *io, struct call *call)
         return refuse(call, "`after` must be the `next` of a response about all buckets");
     if (call->bucket.bytes > 0)
         return show_bucket(io, call);
+    if (admin_query_switch(call->query, "check"))
+        return refuse(call, "`check` needs a bucket");
     AUTO_FREE struct bucket *buckets = mem_alloc_array(BUCKETS_PAGE, sizeof *buckets);
     json_auto_t *of_buckets = json_array();
     AUTO_STRING next = NULL;

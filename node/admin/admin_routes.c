@@ -265,7 +265,7 @@ const struct admin_route ADMIN_ROUTES[] = {
 
     /* Whoever chooses a target obtains the bucket's objects, whatever its policy says. */
     {GET("/replication", admin_show_replication), .needs = NEEDS_ALL, .timeout_s = 20,
-     TAKES({TEXT("bucket")}, {LIST("after")})},
+     TAKES({TEXT("bucket")}, {LIST("after")}, {SWITCH("check")})},
     {GET("/replication/verify", admin_verify_replication), .needs = NEEDS_ALL, .timeout_s = 55,
      TAKES(BUCKET, {TEXT("target")}, {LIST("prefix")}, {SWITCH("data")}, {LIST("cursor")})},
     {POST("/replication/add", admin_add_replication), .needs = NEEDS_ALL, .timeout_s = 55,

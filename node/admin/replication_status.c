@@ -3,6 +3,7 @@
 
 #include "admin_json.h"
 #include "base/mem.h"
+#include "gateway/replication_check.h"
 #include "gateway/replication_store.h"
 #include "gateway/replicator.h"
 #include "target_status.h"
@@ -84,8 +85,11 @@ static json_t *describe_link(const struct bucket *bucket, const struct replicati
                         : json_pack("{s:o, s:o}", "seconds",
                                     admin_json_number(target_seconds_since(sum->error_ms, now_ms)),
                                     "cause", admin_json_text(sum->error));
+    bool has_contact =
+        target.kind == REPLICATION_TO_S3 && sum->error[0] == '\0' && sum->error_ms != 0;
     return json_pack(
-        "{s:s, s:o, s:o, s:s, s:b, s:o, s:b, s:o, s:o, s:s, s:o, s:b, s:{s:o, s:o, s:o, s:o}, s:o, "
+        "{s:s, s:o, s:o, s:s, s:b, s:o, s:b, s:o, s:o, s:s, s:o, s:o, s:b, s:{s:o, s:o, s:o, s:o}, "
+        "s:o, "
         "s:[]}",
         "bucket", bucket->name, "id", admin_json_text(target.id), "url", admin_json_text(url),
         "kind", target.kind == REPLICATION_TO_SHALE ? "shale" : "s3", "site", link->is_site,
@@ -94,15 +98,25 @@ static json_t *describe_link(const struct bucket *bucket, const struct replicati
         "rules", describe_rules(config, link->id), "state", state_name(&target, status, has_rule),
         "replicated_up_to",
         status->up_to_ms != 0 && has_rule ? admin_json_time(status->up_to_ms) : json_null(),
-        "drained", status->is_drained, "backlog", "versions",
-        admin_json_number(sum->backlog.versions), "bytes", admin_json_number(sum->backlog.bytes),
-        "failed", admin_json_number(sum->backlog.failed), "deletions",
+        "last_contact", has_contact ? admin_json_time(sum->error_ms) : json_null(), "drained",
+        status->is_drained, "backlog", "versions", admin_json_number(sum->backlog.versions),
+        "bytes", admin_json_number(sum->backlog.bytes), "failed",
+        admin_json_number(sum->backlog.failed), "deletions",
         admin_json_number(sum->backlog.deletions), "error", error, "failures");
 }
 
+static bool looks_idle_at_s3(const struct replication_config *config,
+                             const struct replication_link *link, const struct link_status *status)
+{
+    struct replication_target target;
+    return replication_target_decode(link->target, &target) == OK &&
+           target.kind == REPLICATION_TO_S3 && !target.is_paused && status->is_drained &&
+           status->sum.error[0] == '\0' && replication_link_has_enabled_rule(config, link->id);
+}
+
 enum err replication_status_describe(struct io *io, struct meta_client *meta,
-                                     const struct bucket *bucket, uint32_t failures_max,
-                                     uint64_t site_ms_max, json_t *targets)
+                                     struct gateway *checker, const struct bucket *bucket,
+                                     uint32_t failures_max, uint64_t site_ms_max, json_t *targets)
 {
     AUTO(replication_draft) draft = NULL;
     struct link_status statuses[REPLICATION_LINKS_MAX];
@@ -115,6 +129,8 @@ enum err replication_status_describe(struct io *io, struct meta_client *meta,
         if (config->links[i].is_site && !statuses[i].is_drained &&
             statuses[i].up_to_ms > site_ms_max)
             statuses[i].up_to_ms = site_ms_max;
+        if (checker != NULL && looks_idle_at_s3(config, &config->links[i], &statuses[i]))
+            TRY(replication_check(io, checker, bucket, config, &statuses[i]));
         json_t *target =
             describe_link(bucket, config, &config->links[i], &statuses[i], io_wall_ms(io));
         (void)json_array_append_new(targets, target);

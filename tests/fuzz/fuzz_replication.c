@@ -58,10 +58,10 @@ static void try_label(struct slice input)
     struct replica_label label = replica_label_parse(input);
     AUTO_VALUE(bytes) line = {.max = REMOTE_HEADERS_BYTES_MAX};
     replica_label_append(&line, label);
-    struct slice value =
-        slice_skip(slice_of(line.data, line.bytes - 2), strlen(REPLICA_LABEL_HEADER ": "));
-    struct replica_label again = replica_label_parse(value);
+    struct replica_label again = replica_label_parse(bytes_slice(&line));
     assert(memcmp(&label, &again, sizeof label) == 0);
+    struct slice rest = input;
+    assert((replica_label_take(&rest).stamp != 0) == (rest.bytes < input.bytes));
 }
 
 static void try_stored(struct slice input)

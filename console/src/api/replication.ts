@@ -30,6 +30,8 @@ export interface ReplicationTarget {
   state: "ok" | "copying" | "paused" | "failing" | "unknown" | "unused";
   /** null: unknown. */
   replicated_up_to: string | null;
+  /** Of a target that is not a Shale; null: unknown. */
+  last_contact: string | null;
   drained: boolean;
   backlog: { versions: number; bytes: number; failed: number };
   error: { seconds: number; cause: string } | null;

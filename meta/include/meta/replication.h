@@ -105,7 +105,7 @@ struct link_report {
     struct replication_backlog backlog; /* a range that has just split counts some twice */
     uint64_t oldest_ms; /* no pending change is older; UINT64_MAX: none is pending */
     char error[REPLICATION_REASON_BYTES_MAX + 1]; /* why nothing can be sent, or empty */
-    uint64_t error_ms;                            /* since when */
+    uint64_t error_ms;                            /* since when; without one, the last contact */
     /* For the order of deletions (I267). */
     uint64_t counter;         /* of the latest item */
     uint64_t oldest_write_ms; /* as `oldest_ms`, without what is at the back or skipped */
@@ -267,10 +267,10 @@ struct replication_result {
 struct replication_report {
     uint64_t bucket_id, link_id;
     uint64_t pass;                /* as it was before the items were read, or they do not count */
-    struct replication_peer peer; /* that has confirmed them; zero: it has not responded */
+    struct replication_peer peer; /* zero: no response. Without id: a new incarnation, no pass */
     struct slice error;           /* replaces that of the link */
     struct replication_result *results;
-    uint32_t count; /* 0..REPLICATION_PAGE_MAX */
+    uint32_t count; /* 0..REPLICATION_PAGE_MAX. 0 records a contact, if the link has no error */
 };
 /* Results for items that have changed again, or whose keys have left the group, remove nothing. */
 enum err meta_replication_report(struct io *io, struct meta_client *client, uint64_t group,

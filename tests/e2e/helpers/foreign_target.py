@@ -3,6 +3,7 @@
 import contextlib
 import hashlib
 import json
+import ssl
 import types
 
 from helpers.importing import proxy, versions
@@ -13,10 +14,14 @@ HEADERS = ("ContentType", "CacheControl", "ContentDisposition", "ContentLanguage
 
 
 @contextlib.contextmanager
-def disguised(port):
+def disguised(port, authority=None):
     """A target in front of a local server. `requests` records what is sent to keys, and `tamper`, if it is set, takes
-    those requests as for importing.proxy."""
-    target = types.SimpleNamespace(ca=None, requests=[], tamper=None)
+    those requests as for importing.proxy. `tamper_bucket` takes the others. With a certificates.Authority, it has
+    HTTPS."""
+    target, tls = types.SimpleNamespace(ca=None, requests=[], tamper=None, tamper_bucket=None), None
+    if authority is not None:
+        target.ca, tls = authority.certificate, ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(*authority.give("disguised", port))
 
     def serve(method, path, forward):
         if "shale-replication" in path:
@@ -24,12 +29,13 @@ def disguised(port):
         is_of_key = "/" in path[1:].partition("?")[0] or "versions=" in path
         if is_of_key:
             target.requests.append((method, path))
+        tamper = target.tamper if is_of_key else target.tamper_bucket
         try:
-            return target.tamper(method, path, forward) if is_of_key and target.tamper else forward()
+            return tamper(method, path, forward) if tamper else forward()
         except OSError:
             return None
 
-    with proxy(port, serve) as target.url:
+    with proxy(port, serve, tls) as target.url:
         yield target
 
 

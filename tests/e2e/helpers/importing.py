@@ -199,9 +199,10 @@ def put_history(s3, bucket):
 
 
 @contextlib.contextmanager
-def proxy(port, tamper):
+def proxy(port, tamper, tls=None):
     """A URL in front of a local port. tamper(method, path, forward) returns (status, headers, body), or None to
-    disconnect; forward() returns the server's response in that form, and has the request's `headers` and `body`."""
+    disconnect; forward() returns the server's response in that form, and has the request's `headers` and `body`.
+    `tls` is an SSLContext for HTTPS."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
@@ -234,10 +235,12 @@ def proxy(port, tamper):
         do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        if tls is not None:
+            server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
         thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
         thread.start()
         try:
-            yield f"http://127.0.0.1:{server.server_port}"
+            yield f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}"
         finally:
             server.shutdown()
             thread.join()

@@ -327,7 +327,8 @@ def test_a_recreated_bucket_is_filled_again(pair):
     pair.theirs.delete_object(Bucket=pair.bucket, Key="key", VersionId=version)
     pair.theirs.delete_bucket(Bucket=pair.bucket)
     pair.theirs.create_bucket(Bucket=pair.bucket, ObjectLockEnabledForBucket=True)
-    assert eventually(lambda: pair.bodies("key") == [b"one"], 60)
+    pair.command("status", "--wait")
+    assert pair.bodies("key") == [b"one"]
 
 
 def test_an_unusable_target_changes_nothing(servers):

@@ -117,6 +117,7 @@ function TargetCard({ target, onChange }: Props) {
         facts={[
           ["State", <StateBadge key="state" target={target} />],
           ["Replicated up to", <UpTo key="time" time={target.replicated_up_to} />],
+          target.last_contact !== null && ["Last contact", <UpTo key="contact" time={target.last_contact} />],
           ["Backlog", backlogLine(target)],
           ["Rate limit", limit === null ? "None" : `${formatBytes(limit)}/s`],
           ["Rules", target.rules.map(describeRule).join("\n") || "None"],

@@ -407,6 +407,26 @@ enum s3_error authorize_listener(struct io *io, struct context *context,
     return S3_OK;
 }
 
+/* A session has its caller's rights, which are not those that the role of another user promises.
+ * MinIO's clients send names that belong to nobody. */
+static enum s3_error refuse_role_of_another(struct io *io, struct context *context,
+                                            struct slice arn)
+{
+    struct slice role = caller_role_of_arn(arn);
+    struct slice own = caller_role_of_user(slice_of_text(context->user));
+    if (slice_equal(role, own) || role.bytes == 0 || role.bytes > META_ACCESS_NAME_BYTES_MAX)
+        return S3_OK;
+    AUTO_VALUE(bytes) user = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    enum err err = meta_access_find(io, context->gateway->options.meta, ACCESS_USER, role, &user);
+    if (err == ERR_NOT_FOUND)
+        return S3_OK;
+    TRY(s3_error_from(err, "role"));
+    return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                       "The role %.*s belongs to another user; assume the role %.*s, and limit the "
+                       "session with the Policy parameter.",
+                       SLICE_PRINT(role), SLICE_PRINT(own));
+}
+
 enum s3_error authorize_assume_role(struct io *io, struct context *context,
                                     const struct role_request *role)
 {
@@ -424,7 +444,8 @@ enum s3_error authorize_assume_role(struct io *io, struct context *context,
     if (role->arn.bytes == 0)
         return S3_OK;
     question.arn = role->arn;
-    return require(&question, true);
+    TRY(require(&question, true));
+    return refuse_role_of_another(io, context, role->arn);
 }
 
 enum s3_error authorize_administrator(struct io *io, struct context *context, bool *out_has_all)

@@ -44,7 +44,8 @@ enum s3_error authorize_rename(struct io *io, struct context *context, struct sl
 enum s3_error authorize_header(struct io *io, struct context *context, const char *action,
                                const struct object *object, bool *out_shown);
 
-/* AssumeRole needs no Allow, since it grants nothing new, but is refused by a Deny. */
+/* AssumeRole needs no Allow, since it grants nothing new. It is refused by a Deny, and for the role
+ * of another user. */
 enum s3_error authorize_assume_role(struct io *io, struct context *context,
                                     const struct role_request *role);
 

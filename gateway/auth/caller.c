@@ -20,6 +20,14 @@ struct slice caller_role_of_user(struct slice user)
     return user.bytes > 0 ? user : SLICE_LITERAL("root");
 }
 
+struct slice caller_role_of_arn(struct slice arn)
+{
+    for (size_t i = arn.bytes; i > 0; i--)
+        if (arn.data[i - 1] == '/')
+            return slice_skip(arn, i);
+    return arn;
+}
+
 struct slice caller_role(const struct context *context)
 {
     if (!caller_has_role(context) && context->session.kind != SESSION_UNSPECIFIED)

@@ -14,6 +14,9 @@ struct slice caller_role(const struct context *context);
 /* The role of `user`'s sessions: the user's name, or "root" for an empty one. */
 struct slice caller_role_of_user(struct slice user);
 
+/* The NAME of arn:aws:iam::ACCOUNT:role/PATH/NAME. */
+struct slice caller_role_of_arn(struct slice arn);
+
 /* These append to `out`. The caller is known. */
 
 /* aws:userid: ROLE:SESSION for an assumed role, otherwise the long-term access key. */

@@ -3,6 +3,7 @@
 
 #include "access_cache.h"
 #include "base/mem.h"
+#include "caller.h"
 #include "external_user.h"
 #include "gateway/delegation.h"
 #include "gateway/permissions.h"
@@ -212,20 +213,11 @@ enum s3_error identity_map_all(struct io *io, struct context *context,
     return explain(&mapping, err);
 }
 
-/* arn:aws:iam::ACCOUNT:role/PATH/NAME: NAME is a user here. */
-static struct slice user_of_role(struct slice arn)
-{
-    for (size_t i = arn.bytes; i > 0; i--)
-        if (arn.data[i - 1] == '/')
-            return slice_skip(arn, i);
-    return arn;
-}
-
 /* AWS's SDKs insist on a role, and MinIO's roles stand for providers. */
 static bool is_placeholder(struct slice role_arn, const struct external_identity *identity)
 {
     return role_arn.bytes == 0 || slice_starts_with(role_arn, SLICE_LITERAL("arn:minio:iam:")) ||
-           slice_equal_text(user_of_role(role_arn), identity->provider);
+           slice_equal_text(caller_role_of_arn(role_arn), identity->provider);
 }
 
 static enum err add_default_users(struct io *io, struct mapping *mapping)
@@ -240,7 +232,7 @@ enum s3_error identity_map_role(struct io *io, struct context *context,
 {
     struct mapped_users users;
     AUTO_VALUE(mapping) mapping = mapping_of(context, identity, &users);
-    TRY(s3_error_from(consider_named_user(io, &mapping, user_of_role(role_arn)), "role"));
+    TRY(s3_error_from(consider_named_user(io, &mapping, caller_role_of_arn(role_arn)), "role"));
     if (users.count == 0 && !is_placeholder(role_arn, identity))
         return REFUSE(context,
                       "Not authorized to perform sts:AssumeRoleWith%sIdentity: no user "

@@ -14,8 +14,8 @@ struct owner {
 struct owner owner_of_account(const struct gateway *gateway, struct slice key);
 /* The one who signed the request. */
 struct owner owner_of_request(const struct context *context);
-/* Whether the bucket belongs to the one who signed. All buckets are root's, also those that root
- * made under an earlier access key. */
+/* Whether the bucket belongs to the account of the one who signed, whichever key root had when it
+ * was made. A bucket of a Kubernetes tenant is only root's. */
 bool owner_has(const struct context *context, const struct bucket *bucket);
 /* <name><ID/><DisplayName/></name>: Owner, Initiator. */
 void owner_element(struct xml_writer *xml, const char *name, const char *id);

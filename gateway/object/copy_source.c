@@ -22,8 +22,7 @@ enum s3_error copy_source_open(struct io *io, struct context *context, struct co
     TRY(version_id_parse(context, source->name.version_id, &source->version));
     TRY(authorize_bucket_lookup(
         context, context_find_source(io, context, source->name.bucket, &source->bucket)));
-    struct slice owner = s3_request_header(context->request, "x-amz-source-expected-bucket-owner");
-    if (owner.data != NULL && !slice_equal_text(owner, source->bucket.owner))
+    if (!context_expects_owner(context, "x-amz-source-expected-bucket-owner", &source->bucket))
         return S3_FAIL(S3_ACCESS_DENIED, "source bucket owner does not match the expected owner");
     struct named_object named = {
         .key = source->name.key, .version_id = source->name.version_id, .version = source->version};

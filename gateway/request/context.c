@@ -8,6 +8,7 @@
 #include "meta/bucket_snapshots.h"
 #include "meta/unchanged.h"
 #include "s3/name.h"
+#include "s3/policy.h"
 #include "version_id.h"
 
 #include <inttypes.h>
@@ -198,14 +199,21 @@ enum s3_error context_refuse_alias(struct context *context)
                        ": it names a snapshot, which can only be read through the S3 API");
 }
 
+bool context_expects_owner(const struct context *context, const char *header,
+                           const struct bucket *bucket)
+{
+    struct slice owner = s3_request_header(context->request, header);
+    return owner.data == NULL || slice_equal_text(owner, S3_ACCOUNT_ID) ||
+           slice_equal_text(owner, bucket->owner);
+}
+
 enum s3_error context_bucket(struct io *io, struct context *context)
 {
     if (context->bucket.id != 0)
         return S3_OK;
     TRY(bucket_error(context, s3_request_bucket(context->request),
                      context_look_up_bucket(io, context, 0, &context->bucket)));
-    struct slice owner = s3_request_header(context->request, "x-amz-expected-bucket-owner");
-    if (owner.data != NULL && !slice_equal_text(owner, context->bucket.owner))
+    if (!context_expects_owner(context, "x-amz-expected-bucket-owner", &context->bucket))
         return S3_FAIL(S3_ACCESS_DENIED, "bucket owner does not match the expected owner");
     return S3_OK;
 }

@@ -168,6 +168,10 @@ void context_end_request(struct io *io, struct context *context);
 
 typedef enum s3_error operation_fn(struct io *io, struct context *context);
 
+/* Whether `header` is absent, or names the account or the owner that the bucket's ACL shows. */
+bool context_expects_owner(const struct context *context, const char *header,
+                           const struct bucket *bucket);
+
 /* The bucket of the request into context->bucket, if it is not there yet; also checks
  * x-amz-expected-bucket-owner. For the alias of a snapshot it is the live bucket with `snapshot`
  * set, which only the operations that dispatch.c lists for snapshots can see (I257).

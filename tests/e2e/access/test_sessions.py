@@ -20,7 +20,7 @@ from helpers.cluster import Cluster
 from helpers.errors import error_of
 from helpers.policies import policy_for, put_policy, statement
 from helpers.server import NotStarted
-from helpers.sessions import ROLE, assume, of_pod, s3_of, sts_of
+from helpers.sessions import ROLE, assume, client_of, of_pod, s3_of, sts_of
 from helpers.users import read_pair
 from helpers.web_identity import ISSUER_FLAGS, served, serving
 from helpers.wire import eventually
@@ -67,6 +67,33 @@ def test_what_a_key_is_denied_its_sessions_are(server, s3, bucket):
     key = {"AWS": pair["AWS_ACCESS_KEY_ID"]}
     put_policy(s3, bucket, statement(bucket, "s3:GetObject", effect="Deny", Principal=key))
     assert error_of(session.get_object, Bucket=bucket, Key="k") == DENIED
+
+
+def test_the_role_of_another_user_is_refused(server):
+    admin(server, "user", "set", "sessions-lead", "readwrite")
+    admin(server, "user", "set", "sessions-reader", "readonly")
+    lead = sts_of(server, *read_pair(admin(server, "key", "add", "sessions-lead")).values())
+    for caller in (lead, sts_of(server)):
+        for role in ("sessions-reader", "team/sessions-reader"):
+            assert error_of(assume, sts=caller, RoleArn=ROLE + role) == DENIED
+    for arn in (f"{ROLE}sessions-lead", f"{ROLE}nobody", "arn:xxx:xxx:xxx:xxxx"):
+        assert assume(lead, RoleArn=arn)["AssumedRoleUser"]["Arn"].endswith("/sessions-lead/test")
+
+
+def test_the_account_owns_the_buckets_of_an_earlier_root_key(new_server):
+    server = new_server().start()
+    server.client().create_bucket(Bucket="data")
+    server.client().put_object(Bucket="data", Key="k", Body=b"x")
+    admin(server, "user", "set", "ann", "readwrite")
+    pair = read_pair(admin(server, "key", "add", "ann")).values()
+    server.environment["SHALE_ROOT_USER"] = "another-root"
+    server.restart()
+    ann, account = client_of("s3", server, *pair), sts_of(server, *pair).get_caller_identity()["Account"]
+    copy = {"Bucket": "data", "Key": "copy", "CopySource": "data/k"}
+    ann.copy_object(**copy, ExpectedBucketOwner=account, ExpectedSourceBucketOwner=account)
+    assert error_of(ann.copy_object, **copy, ExpectedBucketOwner="111122223333") == DENIED
+    assert error_of(ann.copy_object, **copy, ExpectedSourceBucketOwner="111122223333") == DENIED
+    assert error_of(ann.create_bucket, Bucket="data") == (409, "BucketAlreadyOwnedByYou")
 
 
 def test_a_session_ends_with_its_key(server, s3, bucket):

@@ -88,7 +88,7 @@ def test_an_unreadable_pack_stops_no_other_and_is_retried(new_server, tmp_path):
         assert request(server, "PUT", BUCKET, f"later-{number}", body=content(number, SIZE)).status == 200
     resume(server)
     wait_until_packed([server], COUNT)
-    assert "cannot read some objects of sparse packs" in server.log()
+    assert "cannot read some small objects" in server.log()
     invert_payloads()
     wait_until_packed([server], COUNT + 1)
     assert_readable(server, objects)

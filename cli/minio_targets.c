@@ -6,6 +6,7 @@
 #include "base/secret_file.h"
 #include "base/text.h"
 #include "gateway/target_definition.h"
+#include "gateway/target_transport.h"
 #include "s3/uri.h"
 
 enum { ERROR_BYTES_MAX = 256 << 10 }; /* it quotes the names of variables */
@@ -99,9 +100,44 @@ static enum err copy_switch(struct draft *draft, const char *setting, const char
     return OK;
 }
 
+/* Remove USER:PASSWORD@ from the URL, and return it without the "@", for secret_free; or NULL. As
+ * in Go, the password can contain an unencoded "@". */
+static char *take_user_info(struct draft *draft)
+{
+    const char *url = json_string_value(json_object_get(draft->target, "url"));
+    const char *start = strstr(url, "://");
+    start = start != NULL ? start + strlen("://") : url;
+    const char *end = memrchr(start, '@', strcspn(start, "/?#"));
+    if (end == NULL)
+        return NULL;
+    char *pair = slice_to_text(slice_of(start, (size_t)(end - start)));
+    set(draft, "url", json_sprintf("%.*s%s", (int)(start - url), url, end + 1));
+    return pair;
+}
+
+/* As a token, because a target cannot have a user without a password. */
+static enum err set_basic_token(struct draft *draft, struct slice encoded)
+{
+    AUTO_VALUE(bytes) pair = {.max = encoded.bytes + 1};
+    AUTO_VALUE(bytes) token = {.max = SIZE_MAX};
+    if (s3_uri_decode(&pair, encoded, false) != S3_OK)
+        return refuse(draft, "ENDPOINT", "its credentials are not percent-encoded");
+    if (slice_find(encoded, ':') == encoded.bytes)
+        bytes_append_byte(&pair, ':');
+    bytes_append_text(&token, "Basic ");
+    text_base64(&token, bytes_slice(&pair));
+    set(draft, "token", json_stringn((const char *)token.data, token.bytes));
+    return OK;
+}
+
+/* As in MinIO, AUTH_TOKEN overrides the credentials in the URL. */
 static enum err read_webhook(struct draft *draft)
 {
     TRY(require_text(draft, "ENDPOINT", "url"));
+    char *pair = take_user_info(draft);
+    enum err err = pair != NULL ? set_basic_token(draft, slice_of_text(pair)) : OK;
+    secret_free(pair);
+    TRY(err);
     return copy_text(draft, "AUTH_TOKEN", "token");
 }
 
@@ -145,21 +181,17 @@ static enum err set_credential(struct draft *draft, const char *field, struct sl
                : refuse(draft, "URL", "its credentials are not percent-encoded UTF-8");
 }
 
-/* Move USER:PASSWORD@ out of the URL. As in Go, the password can contain an unencoded "@". */
 static enum err split_credentials(struct draft *draft)
 {
-    const char *url = json_string_value(json_object_get(draft->target, "url"));
-    const char *start = strstr(url, "://");
-    start = start != NULL ? start + strlen("://") : url;
-    const char *end = memrchr(start, '@', strcspn(start, "/?#"));
-    if (end == NULL)
+    char *pair = take_user_info(draft);
+    if (pair == NULL)
         return OK;
-    struct slice pair = slice_of(start, (size_t)(end - start));
-    size_t colon = slice_find(pair, ':');
-    TRY(set_credential(draft, "user", slice_first(pair, colon)));
-    TRY(set_credential(draft, "password", slice_skip(pair, colon + 1)));
-    set(draft, "url", json_sprintf("%.*s%s", (int)(start - url), url, end + 1));
-    return OK;
+    struct slice rest = slice_of_text(pair);
+    enum err err = set_credential(draft, "user", slice_take_field(&rest, ':'));
+    if (err == OK)
+        err = set_credential(draft, "password", rest);
+    secret_free(pair);
+    return err;
 }
 
 static enum err read_amqp(struct draft *draft)
@@ -244,24 +276,59 @@ static enum err read_count(const struct draft *draft, const char *setting, uint6
     return OK;
 }
 
-static enum err refuse_if_set(const struct draft *draft, const char *setting, const char *why)
+/* *out_path is a new string, or stays NULL if the variable is not set. */
+static enum err read_path(const struct draft *draft, const char *setting, char **out_path)
 {
     json_auto_t *value = NULL;
     TRY(read_setting(draft, setting, &value));
-    return value != NULL ? refuse(draft, setting, why) : OK;
+    if (trimmed(value).bytes > 0)
+        *out_path = slice_to_text(trimmed(value));
+    return OK;
+}
+
+/* Without TLS the variables stay unread, and so draw the warning that they have no effect. */
+static enum err read_certificate(const struct draft *draft, bool is_webhook, char **out_chain_file,
+                                 char **out_key_file)
+{
+    const char *setting = is_webhook ? "CLIENT_CERT" : "CLIENT_TLS_CERT";
+    const char *key_setting = is_webhook ? "CLIENT_KEY" : "CLIENT_TLS_KEY";
+    struct slice scheme = slice_of_text(is_webhook ? "https:" : "kafkas:");
+    if (!slice_equal_nocase(slice_first(field_text(draft, "url"), scheme.bytes), scheme))
+        return OK;
+    TRY(read_path(draft, setting, out_chain_file));
+    TRY(read_path(draft, key_setting, out_key_file));
+    struct client_certificate files = {*out_chain_file, *out_key_file};
+    if ((files.chain_file == NULL) != (files.key_file == NULL))
+        return refuse(draft, files.key_file == NULL ? setting : key_setting,
+                      "a certificate and its key must be given together");
+    const char *fault = files.chain_file != NULL ? client_certificate_fault(&files) : NULL;
+    return fault != NULL ? refuse(draft, setting, fault) : OK;
+}
+
+/* The subdirectory that MinIO uses, so that the records that it has left are delivered. */
+static char *queue_directory(const struct draft *draft, bool is_webhook, const char *parent)
+{
+    if (!is_webhook)
+        return mem_format("%s/minio-kafka-audit", parent);
+    return mem_format("%s/minio-http-audit-%s", parent,
+                      draft->suffix[0] != '\0' ? draft->suffix + 1 : "_");
 }
 
 static enum err read_audit(struct draft *draft, bool is_webhook, struct audit_target *target)
 {
-    TRY(refuse_if_set(draft, "QUEUE_DIR",
-                      "records wait in memory, and a restart loses them; unset it to accept that"));
-    TRY(refuse_if_set(draft, is_webhook ? "CLIENT_CERT" : "CLIENT_TLS_CERT",
-                      "Shale presents no client certificate; unset it"));
+    AUTO_STRING parent = NULL;
+    AUTO_STRING chain_file = NULL;
+    AUTO_STRING key_file = NULL;
+    TRY(read_path(draft, "QUEUE_DIR", &parent));
     TRY(read_count(draft, "QUEUE_SIZE", &target->records_max));
     if (is_webhook)
         TRY(read_count(draft, "BATCH_SIZE", &target->batch_max));
     TRY(is_webhook ? read_webhook(draft) : read_kafka(draft));
-    return check(draft, target->name);
+    TRY(check(draft, target->name));
+    TRY(read_certificate(draft, is_webhook, &chain_file, &key_file));
+    target->certificate = (struct client_certificate){TAKE(chain_file), TAKE(key_file)};
+    target->directory = parent != NULL ? queue_directory(draft, is_webhook, parent) : NULL;
+    return OK;
 }
 
 enum err minio_audit_target_read(const struct minio_target_source *source,

@@ -571,9 +571,11 @@ static const struct row ROWS[] = {
              "`EXCHANGE_TYPE`, `ROUTING_KEY`, `DURABLE`, `AUTO_DELETED` and `MANDATORY`."},
     {AUDIT "WEBHOOK_ENABLE " AUDIT "WEBHOOK_ENABLE_*", add_target,
      .help = "`on` sends audit records in MinIO's format to `" AUDIT "WEBHOOK_ENDPOINT`, with "
-             "`AUTH_TOKEN`, `QUEUE_SIZE` and `BATCH_SIZE` of the same suffix."},
+             "`AUTH_TOKEN`, `CLIENT_CERT`, `CLIENT_KEY`, `QUEUE_DIR`, `QUEUE_SIZE` and "
+             "`BATCH_SIZE` of the same suffix."},
     {AUDIT "KAFKA_ENABLE " AUDIT "KAFKA_ENABLE_*", add_target,
-     .help = "Likewise to `" AUDIT "KAFKA_BROKERS`, with `QUEUE_SIZE` and the settings of a "
+     .help = "Likewise to `" AUDIT "KAFKA_BROKERS`, with `CLIENT_TLS_CERT`, `CLIENT_TLS_KEY`, "
+                                   "`QUEUE_DIR`, `QUEUE_SIZE` and the settings of a "
              "notification target."},
     {OPENID "CONFIG_URL " OPENID "CONFIG_URL_*", add_issuer,
      .help = "Adds the provider `openid`, or the one that the suffix names, with `" OPENID
@@ -608,7 +610,7 @@ static const struct row ROWS[] = {
     {"MINIO_WORM", refuse_if_on,
      .help = "Shale has no global write protection; turn it off, and use object lock"},
     {WEBHOOK "CLIENT_CERT*", refuse,
-     .help = "webhooks cannot use client certificates; unset it, and use a token"},
+     .help = "webhooks for events cannot use client certificates; unset it, and use a token"},
     {"MINIO_CONFIG", refuse,
      .help = "Shale does not read MinIO's YAML file; unset it, and use flags and variables"},
     {"MINIO_DISTRIBUTED_MODE_ENABLED", check_distributed,

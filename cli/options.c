@@ -833,6 +833,11 @@ const struct flag server_flags[] = {
      .set = set_audit_target,
      .help = "Send the records of all requests and administrative changes to this notification "
              "target. Repeat the flag or separate names with commas."},
+    {.name = "audit-queue-dir",
+     .value = "DIR",
+     FIELD(audit_queue_dir),
+     .help = "Keep the records that an --audit-target has yet to confirm in this directory, so "
+             "that they survive a restart."},
     {.name = "lifecycle-day",
      .scope = GATEWAY | META,
      .value = "SECONDS",

@@ -104,6 +104,7 @@ struct server_options {
     const char *request_log; /* a file, or "-"; NULL: none */
     const char *audit_names[OPTIONS_DOMAINS_MAX];
     uint32_t audit_name_count;
+    const char *audit_queue_dir;                                /* of those; NULL: none */
     struct audit_target audit_targets[2 * OPTIONS_DOMAINS_MAX]; /* MinIO's, and then those */
     uint32_t audit_target_count;
 

@@ -264,6 +264,20 @@ enum err server_options_derive(void *settings, struct command_line *line)
     return minio_options_apply(options, line);
 }
 
+static enum err add_audit_targets(struct server_options *options, const struct command *command)
+{
+    const char *parent = options->audit_queue_dir;
+    if (parent != NULL && options->audit_name_count == 0)
+        return command_refuse(command, "cannot use --audit-queue-dir without --audit-target");
+    for (uint32_t i = 0; i < options->audit_name_count; i++) {
+        const char *name = options->audit_names[i];
+        options->audit_targets[options->audit_target_count++] = (struct audit_target){
+            .name = name,
+            .directory = parent != NULL ? mem_format("%s/audit-%s", parent, name) : NULL};
+    }
+    return OK;
+}
+
 enum err server_options_complete(struct server_options *options, const struct command_line *line)
 {
     TRY(add_directories(options, line));
@@ -275,8 +289,7 @@ enum err server_options_complete(struct server_options *options, const struct co
     TRY(kms_flags_check(&options->kms, line->command));
     take_kms_secrets(&options->kms);
     share_console_port(options);
-    for (uint32_t i = 0; i < options->audit_name_count; i++)
-        options->audit_targets[options->audit_target_count++].name = options->audit_names[i];
+    TRY(add_audit_targets(options, line->command));
     options->resources = resource_plan_make(host_limits_detect(), options->resource_settings);
     return check_cluster(options, line->command);
 }

@@ -59,6 +59,7 @@ char *server_settings_describe(const struct server_options *options)
     IS_SET(acts_as_minio);
     IS_SET(request_log);
     NUMBER(audit_target_count);
+    IS_SET(audit_queue_dir);
     IS_SET(accept_loss);
     IS_SET(auto_recover);
     IS_SET(drive_sleep);

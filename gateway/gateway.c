@@ -248,6 +248,7 @@ void protocol_serve(struct io *io, struct gateway *gateway, struct exchange *exc
     };
     fiber_group_init(&context.fibers);
     rates.lookups = &context.fibers;
+    exchange->times_response = gateway->options.lists_changes;
     io_set_request(io, exchange->request_id);
     request_metrics_begin(gateway->requests);
     reactor->active++;

@@ -2,6 +2,8 @@
 #include "request_record.h"
 
 #include "caller.h"
+#include "gateway/permissions.h"
+#include "gateway/request_trail.h"
 #include "request_metrics.h"
 #include "storaged/impaired_hosts.h"
 
@@ -20,6 +22,17 @@ struct explanation {
     uint64_t waited_ns;
 };
 
+/* What only the request log uses. */
+static void add_logged_parts(const struct context *context, struct gateway_request *told)
+{
+    told->trail = context->trail;
+    told->session_expires_ms = context->session.expires_ms;
+    if (context->permissions != NULL)
+        told->claims = permissions_claims(context->permissions);
+    if (context->exchange->responded && told->status == context->exchange->status)
+        told->response = context->exchange;
+}
+
 static void tell(struct io *io, struct context *context, const struct request_outcome *outcome,
                  unsigned status, struct explanation explanation)
 {
@@ -33,7 +46,8 @@ static void tell(struct io *io, struct context *context, const struct request_ou
     struct gateway_request told = {
         .id = exchange->request_id,
         .protocol = context->protocol,
-        .operation = s3_operation_name(outcome->operation),
+        .operation =
+            context->action != NULL ? context->action : s3_operation_name(outcome->operation),
         .bucket = slice_of_text(context->bucket.name),
         .source_key = bytes_slice(&context->source_key),
         .source = exchange->peer,
@@ -65,8 +79,11 @@ static void tell(struct io *io, struct context *context, const struct request_ou
         told.key = told.source_key;
         told.source_key = slice_of(NULL, 0);
     }
+    if (options->lists_changes)
+        add_logged_parts(context, &told);
     options->finished(io, options->finished_context, &told);
     object_changes_truncate(&context->changes, 0); /* the exchange may have a record of its own */
+    request_trail_free(TAKE(context->trail));
 }
 
 void request_record_inner(struct io *io, struct context *context)

@@ -246,6 +246,11 @@ static enum err set_up(struct http_client *client, const struct http_client_opti
         SET(client, CURLOPT_SOCKOPTFUNCTION, note_unix_socket);
         SET(client, CURLOPT_SOCKOPTDATA, client);
     }
+    if (options->certificate_file != NULL) {
+        SET(client, CURLOPT_SSLCERT, options->certificate_file);
+        SET(client, CURLOPT_SSLKEY, options->key_file);
+        SET(client, CURLOPT_KEYPASSWD, ""); /* never prompt */
+    }
     TRY(options->uses_proxy ? set_proxy(client, url) : OK);
     CURLcode code = options->https ? set_trust(client, options->trust) : CURLE_OK;
     return code == CURLE_OK ? OK : fail(client, ERR_MISMATCH, curl_easy_strerror(code));

@@ -1,6 +1,7 @@
 /* See gateway/audit_queue.h. */
 #include "gateway/audit_queue.h"
 
+#include "audit_spool.h"
 #include "base/compare.h"
 #include "base/log.h"
 #include "event_sending.h"
@@ -15,9 +16,11 @@
 
 enum {
     QUEUE_BYTES_MAX = 16 << 20,
+    SPOOLED_BYTES_PER_RECORD = 8 << 10, /* on average, so that the limit also bounds the disk */
     BATCH_BYTES_MAX = 512 << 10,
     CHANGES_SHARE = 4,
     POLL_MS = 200,
+    WATCH_MS = 500,
     ROUND_MS = 2000, /* no send starts later, so that a change of the target takes effect */
     BACKOFF_MS_MAX = 5000,
     LOOKUP_INTERVAL_S = 2,
@@ -32,7 +35,8 @@ struct message {
     uint8_t *lines;
     size_t bytes;
     uint32_t records, refusals;
-    char id[2 * 17]; /* empty until it is first sent; from then on it does not grow */
+    struct spool_file *file; /* that has the same records, or NULL */
+    char id[2 * 17];         /* empty until it is first sent; from then on it does not grow */
 };
 
 /* The messages that one step has taken from the queue. */
@@ -46,7 +50,8 @@ struct round {
 struct audit_queue {
     struct audit_target target;
     struct counter *delivered, *dropped;
-    struct gauge *queued, *failing, *dropped_at;
+    struct gauge *queued, *failing, *directory_failing, *dropped_at;
+    struct audit_spool *spool; /* NULL without a directory */
     _Atomic int64_t warned_period;
 
     pthread_mutex_t mutex; /* for the next four */
@@ -61,6 +66,7 @@ struct audit_queue {
     uint64_t target_id, revision, lookup_ns; /* of a notification target; the next lookup */
     uint64_t id_prefix, id_count;
     uint64_t backoff_ms, failed_steps;
+    uint64_t lost_records; /* of the spool, as far as they have been counted */
     bool is_stopping;
     struct fiber *fibers[EVENT_SENDS_MAX];
     struct bytes error;
@@ -77,30 +83,64 @@ static void note_drop(struct audit_queue *queue, int64_t now_s, const char *caus
         log_warn("audit: dropping records: %s target=%s", cause, queue->target.name);
 }
 
+static struct spool_state spool_state_of(const struct audit_queue *queue)
+{
+    return queue->spool != NULL ? audit_spool_state(queue->spool) : (struct spool_state){0};
+}
+
+/* The next three run under the mutex. */
+
+static void publish_count(struct audit_queue *queue)
+{
+    gauge_set(queue->queued, (int64_t)(queue->records + spool_state_of(queue).waiting_records));
+}
+
+static void hold(struct audit_queue *queue, struct slice line, struct spool_file *file)
+{
+    struct message *last = list_empty(&queue->messages)
+                               ? NULL
+                               : CONTAINER_OF(queue->messages.head.previous, struct message, node);
+    if (last == NULL || last->records >= queue->target.batch_max || last->id[0] != '\0' ||
+        last->bytes + line.bytes > BATCH_BYTES_MAX || last->file != file) {
+        last = mem_new(struct message);
+        last->file = file;
+        list_push_back(&queue->messages, &last->node);
+    }
+    last->lines = mem_resize(last->lines, last->bytes + line.bytes);
+    memcpy(last->lines + last->bytes, line.data, line.bytes);
+    last->bytes += line.bytes;
+    last->records++;
+    queue->bytes += line.bytes;
+    queue->records++;
+}
+
+/* The message is in no list. */
+static void release(struct audit_queue *queue, struct message *message, struct counter *outcome)
+{
+    counter_add(outcome, message->records);
+    queue->records -= message->records;
+    queue->bytes -= message->bytes;
+    if (message->file != NULL)
+        audit_spool_release(queue->spool, message->file, message->records);
+    mem_free(message->lines);
+    mem_free(message);
+}
+
 void audit_queue_add(struct audit_queue *queue, struct slice line, bool is_change, int64_t now_s)
 {
+    struct audit_spool *spool = queue->spool;
     pthread_mutex_lock(&queue->mutex);
+    struct spool_state spooled = spool_state_of(queue);
     uint64_t kept_records = is_change ? 0 : queue->records_max / CHANGES_SHARE;
     size_t kept_bytes = is_change ? 0 : QUEUE_BYTES_MAX / CHANGES_SHARE;
-    bool fits = queue->records + kept_records < queue->records_max &&
-                queue->bytes + kept_bytes + line.bytes <= QUEUE_BYTES_MAX;
-    if (fits) {
-        struct message *last =
-            list_empty(&queue->messages)
-                ? NULL
-                : CONTAINER_OF(queue->messages.head.previous, struct message, node);
-        if (last == NULL || last->records >= queue->target.batch_max || last->id[0] != '\0' ||
-            last->bytes + line.bytes > BATCH_BYTES_MAX) {
-            last = mem_new(struct message);
-            list_push_back(&queue->messages, &last->node);
-        }
-        last->lines = mem_resize(last->lines, last->bytes + line.bytes);
-        memcpy(last->lines + last->bytes, line.data, line.bytes);
-        last->bytes += line.bytes;
-        last->records++;
-        queue->bytes += line.bytes;
-        gauge_set(queue->queued, (int64_t)++queue->records);
-    }
+    uint64_t used = queue->records +
+                    MAX(spooled.waiting_records, spooled.waiting_bytes / SPOOLED_BYTES_PER_RECORD);
+    bool fits = used + kept_records < queue->records_max;
+    if (fits && queue->bytes + kept_bytes + line.bytes <= QUEUE_BYTES_MAX)
+        hold(queue, line, spool != NULL ? audit_spool_add_held(spool, line) : NULL);
+    else if (fits)
+        fits = spool != NULL && audit_spool_add_waiting(spool, line);
+    publish_count(queue);
     pthread_mutex_unlock(&queue->mutex);
     if (!fits) {
         counter_add(queue->dropped, 1);
@@ -108,16 +148,49 @@ void audit_queue_add(struct audit_queue *queue, struct slice line, bool is_chang
     }
 }
 
-/* Under the mutex. The message is in no list. */
-static void release(struct audit_queue *queue, struct message *message, struct counter *outcome)
+/* --- the directory --- */
+
+/* Take the records of one file, unless memory has enough for a round. False: it took none. */
+static bool refill(struct audit_queue *queue)
 {
-    counter_add(outcome, message->records);
-    queue->records -= message->records;
-    queue->bytes -= message->bytes;
-    gauge_set(queue->queued, (int64_t)queue->records);
-    mem_free(message->lines);
-    mem_free(message);
+    AUTO_VALUE(bytes) lines = {0};
+    pthread_mutex_lock(&queue->mutex);
+    bool has_room = queue->bytes < QUEUE_BYTES_MAX / 2 && queue->messages.count <= EVENT_PAGE_MAX;
+    struct spool_file *file = has_room ? audit_spool_take(queue->spool, &lines) : NULL;
+    for (struct slice rest = bytes_slice(&lines); rest.bytes > 0;) {
+        struct slice line = slice_first(rest, slice_find(rest, '\n') + 1);
+        hold(queue, line, file);
+        rest = slice_skip(rest, line.bytes);
+    }
+    publish_count(queue);
+    pthread_mutex_unlock(&queue->mutex);
+    return file != NULL;
 }
+
+/* A task of its own, because a step of the delivery can wait long for the target. */
+static enum err watch_directory(struct io *io, struct task *task)
+{
+    struct audit_queue *queue = task->owner;
+    task->subject = queue->target.name;
+    struct spool_state state = audit_spool_state(queue->spool);
+    bool was_failing = gauge_value(queue->directory_failing) != 0;
+    if (state.failure != NULL && !was_failing)
+        log_warn("audit: cannot use the queue directory; records wait in memory meanwhile "
+                 "target=%s path=%s cause=%s",
+                 queue->target.name, queue->target.directory, state.failure);
+    if (state.failure == NULL && was_failing)
+        log_info("audit: the queue directory works again target=%s", queue->target.name);
+    gauge_set(queue->directory_failing, state.failure != NULL);
+    if (state.lost_records > queue->lost_records) {
+        counter_add(queue->dropped, state.lost_records - queue->lost_records);
+        queue->lost_records = state.lost_records;
+        note_drop(queue, (int64_t)(io_wall_ms(io) / 1000),
+                  "files of the queue directory are gone, or were renamed to *.damaged");
+    }
+    return OK;
+}
+
+static const struct task_type DIRECTORY_TASK = TASK("audit-directory", watch_directory, WATCH_MS);
 
 /* --- rounds --- */
 
@@ -187,6 +260,7 @@ static void end_round(struct io *io, struct audit_queue *queue)
             list_push_back(&queue->messages, &message->node);
         }
     }
+    publish_count(queue);
     pthread_mutex_unlock(&queue->mutex);
     if (has_dropped)
         note_drop(queue, (int64_t)(io_wall_ms(io) / 1000), "the target keeps refusing them");
@@ -278,6 +352,8 @@ static enum err deliver(struct io *io, struct task *task)
     struct audit_queue *queue = task->owner;
     const struct round *round = &queue->round;
     task->subject = queue->target.name;
+    while (queue->spool != NULL && refill(queue)) {
+    }
     bool opens = queue->sender == NULL;
     if (queue->target.minio_config == NULL && opens)
         follow_target(io, task);
@@ -290,7 +366,8 @@ static enum err deliver(struct io *io, struct task *task)
     run_round(io, queue);
     if (!queue->is_stopping && (round->started > 0 || (opens && round->count == 0)))
         note_outcome(queue, round->started > 0 && round->confirmed == 0);
-    bool has_more = round->count == EVENT_PAGE_MAX || round->started < round->count;
+    bool has_more = round->count == EVENT_PAGE_MAX || round->started < round->count ||
+                    spool_state_of(queue).waiting_records > 0;
     task->pause_ms = round->confirmed > 0 && has_more ? 0 : queue->backoff_ms;
     /* After the round, so that the former destination gets the record of the change. */
     if (queue->target.minio_config == NULL && io_now_ns(io) >= queue->lookup_ns)
@@ -310,12 +387,17 @@ struct gauge *audit_drop_gauge(struct metrics *metrics)
         "When an audit record or a line of the request log was last dropped, or 0.");
 }
 
-struct audit_queue *audit_queue_new(const struct audit_target *target, struct metrics *metrics)
+enum err audit_queue_open(const struct audit_target *target, struct metrics *metrics,
+                          struct audit_queue **out_queue)
 {
+    struct audit_spool *spool = NULL;
+    if (target->directory != NULL)
+        TRY(audit_spool_open(target->directory, &spool));
     assert(event_target_name_is_valid(slice_of_text(target->name))); /* so it needs no escapes */
     AUTO_STRING labels = mem_format("target=\"%s\"", target->name);
     struct audit_queue *queue = mem_new(struct audit_queue);
     queue->target = *target;
+    queue->spool = spool;
     queue->records_max = target->records_max != 0 ? target->records_max : EVENT_BACKLOG_DEFAULT;
     queue->error.max = EVENT_ERROR_BYTES_MAX;
     queue->delivered = metrics_counter(metrics, "shale_audit_delivered_total", labels,
@@ -326,10 +408,13 @@ struct audit_queue *audit_queue_new(const struct audit_target *target, struct me
                                   "Audit records that wait for delivery.");
     queue->failing = metrics_gauge(metrics, "shale_audit_target_failing", labels,
                                    "1 while audit records cannot be delivered.");
+    queue->directory_failing = metrics_gauge(metrics, "shale_audit_queue_dir_failing", labels,
+                                             "1 while the queue directory cannot be used.");
     queue->dropped_at = audit_drop_gauge(metrics);
     pthread_mutex_init(&queue->mutex, NULL);
     list_init(&queue->messages);
-    return queue;
+    *out_queue = queue;
+    return OK;
 }
 
 enum err audit_queue_start(struct io *io, struct audit_queue *queue, struct meta_client *meta,
@@ -340,6 +425,8 @@ enum err audit_queue_start(struct io *io, struct audit_queue *queue, struct meta
     queue->is_stopping = false;
     queue->backoff_ms = POLL_MS;
     io_random(io, &queue->id_prefix, sizeof queue->id_prefix);
+    if (queue->spool != NULL)
+        TRY(task_start(io, &DIRECTORY_TASK, queue, NULL));
     return task_start(io, &DELIVERY_TASK, queue, NULL);
 }
 
@@ -357,18 +444,22 @@ void audit_queue_stop(struct io *io, struct audit_queue *queue, uint64_t deadlin
         if (queue->fibers[i] != NULL)
             io_cancel(io, queue->fibers[i]);
     }
-    task_stop(io, &DELIVERY_TASK, queue);
+    task_stop(io, NULL, queue);
     queue->meta = NULL;
 }
 
-void audit_queue_free(struct audit_queue *queue)
+void audit_queue_close(struct audit_queue *queue, uint64_t deadline_ms)
 {
-    if (queue->records > 0)
+    uint64_t lost = queue->spool != NULL ? audit_spool_close(queue->spool, deadline_ms) : 0;
+    LIST_EACH(struct message, message, &queue->messages, node)
+    {
+        lost += message->file == NULL ? message->records : 0;
+        mem_free(message->lines);
+        mem_free(message);
+    }
+    if (lost > 0)
         log_warn("audit: stopping without having delivered all records target=%s dropped=%" PRIu64,
-                 queue->target.name, queue->records);
-    while (!list_empty(&queue->messages))
-        release(queue, CONTAINER_OF(list_pop_front(&queue->messages), struct message, node),
-                queue->dropped);
+                 queue->target.name, lost);
     pthread_mutex_destroy(&queue->mutex);
     bytes_deinit(&queue->error);
     mem_free(queue);

@@ -153,6 +153,13 @@ static enum err send_in_steps(struct io *io, struct exchange *exchange, struct s
     return OK;
 }
 
+static enum err respond(struct io *io, struct exchange *exchange, struct slice body, bool streamed)
+{
+    if (exchange->times_response)
+        exchange->responded_ns = io_now_ns(io);
+    return exchange->transport->respond(io, exchange, body, streamed);
+}
+
 enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned status,
                           struct slice body)
 {
@@ -170,7 +177,7 @@ enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned sta
     exchange->body_bytes_sent = bytes;
     if (step_bytes > 0) /* it must respond in any case */
         (void)exchange->pacer->await_step(io, exchange->pacer, &bytes);
-    return exchange->transport->respond(io, exchange, body, false);
+    return respond(io, exchange, body, false);
 }
 
 enum err exchange_begin(struct io *io, struct exchange *exchange, unsigned status,
@@ -181,7 +188,7 @@ enum err exchange_begin(struct io *io, struct exchange *exchange, unsigned statu
     assert(content_bytes != EXCHANGE_LENGTH_UNKNOWN || exchange_allows_unknown_length(exchange));
     exchange->content_bytes = content_bytes;
     exchange->responded = true;
-    return exchange->transport->respond(io, exchange, slice_of(NULL, 0), true);
+    return respond(io, exchange, slice_of(NULL, 0), true);
 }
 
 enum err exchange_send(struct io *io, struct exchange *exchange, struct slice bytes)

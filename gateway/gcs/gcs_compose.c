@@ -1,11 +1,13 @@
 /* objects.compose: a put whose body is read from the sources. Their blocks cannot be shared, since
  * they can be in other key ranges and have other data keys. */
 #include "base/mem.h"
+#include "context_events.h"
 #include "gcs_operations.h"
 #include "gcs_write.h"
 #include "object_read.h"
 
 enum { SOURCES_MAX = 32 };
+static_assert((int)SOURCES_MAX <= (int)OBJECT_READS_MAX, "the record lists every source");
 
 struct composition {
     struct context *context;
@@ -94,6 +96,7 @@ static enum s3_error read_range(struct io *io, struct context *context, void *ar
     context_guard_begin(io, context);
     TRY(gcs_read_find(io, context, &composition->sources[composition->index].read, &object));
     TRY(encryption_open_object(io, context, object, ENCRYPTION_NEED_DATA, &encryption));
+    context_note_read(composition->context, s3_request_bucket(context->request), object);
     struct range range = {composition->offset, composition->bytes};
     TRY(s3_error_from(
         object_reader_open(io, context, object, &encryption, range, &context->guard, &reader),

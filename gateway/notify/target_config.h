@@ -19,7 +19,8 @@ struct target_config {
     char *virtual_host; /* AMQP: the decoded path */
     enum event_target_type type;
     bool uses_tls;
-    struct http_trust *trust; /* of `ca` */
+    struct http_trust *trust;                /* of `ca` */
+    const char *certificate_file, *key_file; /* see target_transport_presenting; borrowed */
 };
 
 /* Validate `fields` and fill a zeroed `config`, which keeps a reference to them. The caller

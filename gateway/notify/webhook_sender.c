@@ -45,6 +45,8 @@ static struct http_client *take_client(struct webhook_sender *sender)
         .address = sender->config.url.address,
         .https = sender->config.uses_tls,
         .trust = sender->config.trust,
+        .certificate_file = sender->config.certificate_file,
+        .key_file = sender->config.key_file,
         .lane = sender->lane,
     });
 }

@@ -2,6 +2,7 @@
 #include "copy_source.h"
 
 #include "authorize.h"
+#include "context_events.h"
 #include "minio_names.h"
 #include "s3/condition.h"
 #include "version_id.h"
@@ -19,6 +20,8 @@ enum s3_error copy_source_open(struct io *io, struct context *context, struct co
     assert(source->arena.bytes == 0);
     source->arena.max = header.bytes + 1;
     TRY(s3_copy_source_parse(header, &source->arena, &context->failure, &source->name));
+    if (context_trail(context) != NULL)
+        request_trail_set_source(context->trail, source->name.bucket, source->name.key);
     TRY(version_id_parse(context, source->name.version_id, &source->version));
     TRY(authorize_bucket_lookup(
         context, context_find_source(io, context, source->name.bucket, &source->bucket)));
@@ -83,6 +86,7 @@ enum s3_error copy_source_find(struct io *io, struct context *context,
         TRY(authorize_source(io, context, &source->bucket, &found));
     TRY(encryption_open_source(io, context, &source->bucket, source->name.key, object, encryption));
     TRY(check_conditions(context, object));
+    context_note_read(context, source->name.bucket, object);
     *out_object = TAKE(object);
     return S3_OK;
 }

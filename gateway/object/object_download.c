@@ -69,6 +69,8 @@ static enum s3_error attempt(struct io *io, struct context *context,
         TRY(s3_error_from(err, "object extents"));
     }
     TRY(steps->describe(io, context, argument, download));
+    if (reader != NULL)
+        context_note_read(context, s3_request_bucket(context->request), download->object);
     TRY(send_range(io, context, reader, download->status, download->range.bytes));
     context_report_read(io, context, download->object);
     return S3_OK;

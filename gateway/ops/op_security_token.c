@@ -4,10 +4,12 @@
  * at most what the policy allows that came with the request. */
 #include "access.h"
 #include "authorize.h"
+#include "base/array.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "body.h"
 #include "caller.h"
+#include "context_events.h"
 #include "directory_sign_in.h"
 #include "external_user.h"
 #include "gateway/policy_submit.h"
@@ -48,13 +50,19 @@ static void parameters_deinit(struct parameters *parameters)
     bytes_deinit(&parameters->arena);
 }
 
-static struct slice parameter(const struct context *context, const struct parameters *parameters,
-                              const char *name)
+static const struct s3_pair *find_in_body(const struct parameters *parameters, const char *name)
 {
     for (uint32_t i = 0; i < parameters->count; i++)
         if (slice_equal_text(parameters->pairs[i].name, name))
-            return parameters->pairs[i].value;
-    return s3_request_query(context->request, name);
+            return &parameters->pairs[i];
+    return NULL;
+}
+
+static struct slice parameter(const struct context *context, const struct parameters *parameters,
+                              const char *name)
+{
+    const struct s3_pair *pair = find_in_body(parameters, name);
+    return pair != NULL ? pair->value : s3_request_query(context->request, name);
 }
 
 /* The whole body: it is signed, and nobody is known before that. */
@@ -77,6 +85,7 @@ static enum s3_error read_body(struct io *io, struct context *context, struct bu
     return S3_OK;
 }
 
+/* The parameters are filled in even if the signature is wrong, for the record of the request. */
 static enum s3_error read_parameters(struct io *io, struct context *context,
                                      struct parameters *parameters)
 {
@@ -88,11 +97,12 @@ static enum s3_error read_parameters(struct io *io, struct context *context,
     access_leave_form(io, context);
     TRY(error);
     s3_request_take_text(context->request, text);
-    TRY(access_authenticate(io, context));
+    enum s3_error refusal = access_authenticate(io, context);
     parameters->arena.max = text.bytes + 1;
     error = s3_uri_split_query(text, &parameters->arena, parameters->pairs, PARAMETERS_MAX,
                                &parameters->count);
     OPENSSL_cleanse(body->data, text.bytes);
+    TRY(refusal);
     if (error == S3_INVALID_ARGUMENT)
         return S3_FAIL_SAY(&context->failure, error, "The request has more than %d parameters.",
                            PARAMETERS_MAX);
@@ -224,6 +234,18 @@ static void add_role_user(struct xml_writer *xml, const struct session *session)
     xml_close(xml);
 }
 
+/* The record ties the key of later requests to this one. */
+static void note_issued(struct context *context, const struct session *session)
+{
+    struct request_trail *trail = context_trail(context);
+    if (trail == NULL)
+        return;
+    trail->issued.access_key = slice_to_text(session->access_key);
+    trail->issued.parent = slice_to_text(session->user.bytes > 0 ? session->user : session->parent);
+    trail->issued.subject = slice_to_text(session->subject);
+    trail->issued.expires_ms = session->expires_ms;
+}
+
 static enum s3_error grant(struct io *io, struct context *context, struct session *session,
                            const struct answer *answer)
 {
@@ -235,6 +257,7 @@ static enum s3_error grant(struct io *io, struct context *context, struct sessio
     session->name = answer->name;
     session->subject = answer->subject;
     TRY(session_issue(io, context, session, &issued));
+    note_issued(context, session);
     if (session->kind == SESSION_WEB_IDENTITY) /* `session revoke` needs the key */
         log_info("gateway: signed in through STS user=%.*s session=%s", SLICE_PRINT(session->user),
                  issued.access_key);
@@ -421,11 +444,17 @@ enum s3_error op_security_token(struct io *io, struct context *context)
     };
     AUTO(s3_policy) policy = NULL;
     AUTO_VALUE(parameters) parameters = {.policy = &policy};
-    TRY(read_parameters(io, context, &parameters));
+    enum s3_error error = read_parameters(io, context, &parameters);
+    struct slice action = error == S3_OK || find_in_body(&parameters, "Action") != NULL
+                              ? parameter(context, &parameters, "Action")
+                              : slice_of(NULL, 0); /* the query is not verified */
+    size_t index = 0;
+    while (index < COUNT_OF(actions) && !slice_equal_text(action, actions[index].name))
+        index++;
+    context->action = index < COUNT_OF(actions) ? actions[index].name : NULL;
+    TRY(error);
     TRY(refuse_parameters(context, &parameters));
-    struct slice action = parameter(context, &parameters, "Action");
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
-        if (slice_equal_text(action, actions[i].name))
-            return actions[i].run(io, context, &parameters);
-    return S3_FAIL(S3_INVALID_ACTION, "unknown STS action bytes=%zu", action.bytes);
+    if (context->action == NULL)
+        return S3_FAIL(S3_INVALID_ACTION, "unknown STS action bytes=%zu", action.bytes);
+    return actions[index].run(io, context, &parameters);
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "failure_log.h"
+#include "gateway/request_trail.h"
 #include "meta/bucket_snapshots.h"
 #include "meta/unchanged.h"
 #include "s3/name.h"
@@ -78,6 +79,7 @@ void context_end_request(struct io *io, struct context *context)
     memory_reservation_deinit(&context->upload);
     bytes_deinit(&context->source_key);
     object_changes_deinit(&context->changes);
+    request_trail_free(context->trail);
     mem_free(context->class_names);
     meta_client_free(context->event_client);
     s3_request_free(context->request);

@@ -146,6 +146,8 @@ struct context {
     struct bucket bucket;    /* filled by context_bucket */
     struct bytes source_key; /* of a rename, for the request log */
     struct object_changes changes;    /* see context_events.h */
+    struct request_trail *trail;      /* likewise; NULL until it is needed */
+    const char *action;               /* of STS, for the record; NULL: the name of the operation */
     struct class_names *class_names;  /* see context_class.h; NULL until they are needed */
     struct meta_client *event_client; /* see context_events.h; likewise */
     struct bucket_lookup lookup;      /* see context_look_up_bucket */

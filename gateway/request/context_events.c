@@ -2,6 +2,7 @@
 #include "context_events.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "meta/bucket_snapshots.h"
 #include "runtime/deadline.h"
 
@@ -46,6 +47,20 @@ void context_note_write(struct context *context, struct slice key,
                                       .has_id = written->versioning == VERSIONING_ENABLED,
                                       .stamp = written->stamp};
     context_note_change(context, (struct object_change){LOGGED_WRITE, key, .version = version});
+}
+
+struct request_trail *context_trail(struct context *context)
+{
+    if (context->gateway->options.lists_changes && context->trail == NULL)
+        context->trail = mem_new(struct request_trail);
+    return context->trail;
+}
+
+void context_note_read(struct context *context, struct slice bucket, const struct object *object)
+{
+    if (context_trail(context) != NULL)
+        request_trail_add_read(
+            context->trail, (struct object_read){bucket, object->key, changed_version_of(object)});
 }
 
 bool context_explain_full_queue(struct context *context)

@@ -2,6 +2,7 @@
  * bucket of the request has been found. */
 #pragma once
 #include "context.h"
+#include "gateway/request_trail.h"
 #include "meta/events.h"
 
 /* The client through which to commit a change of an object, so that its event names this request.
@@ -11,6 +12,10 @@ struct meta_client *context_event_client(struct context *context);
 void context_note_change(struct context *context, struct object_change change);
 void context_note_write(struct context *context, struct slice key,
                         const struct object_written *written);
+/* The trail of the request, which is created if necessary. NULL: requests are not logged. */
+struct request_trail *context_trail(struct context *context);
+/* Before the contents of a version go to the client or into another object. */
+void context_note_read(struct context *context, struct slice bucket, const struct object *object);
 /* If a full queue made a change of this request fail, say so in the failure and return true. */
 bool context_explain_full_queue(struct context *context);
 /* The rules of the bucket, borrowed from `value`, which is empty and has room for

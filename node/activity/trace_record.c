@@ -111,6 +111,11 @@ static struct slice cut_credentials(struct slice text, enum text_kind kind)
     return text;
 }
 
+struct slice trace_cut_text(struct slice text, bool is_path)
+{
+    return cut_credentials(text, is_path ? PATH_TEXT : ANY_TEXT);
+}
+
 void trace_cut_credentials(struct gateway_request *request)
 {
     request->bucket = cut_credentials(request->bucket, ANY_TEXT);
@@ -158,7 +163,8 @@ static void code_record(struct codec *codec, struct trace_record *record)
         codec_number(codec, &record->waited_ns, UINT64_MAX);
 }
 
-struct slice trace_query(const struct s3_head *head, struct bytes *memory)
+/* The parameters that are no secret, as sent. It borrows from `memory`, which is empty. */
+static struct slice trace_query(const struct s3_head *head, struct bytes *memory)
 {
     memory->max = QUERY_BYTES_MAX;
     append_allowed_query(memory, slice_skip(head->target, slice_find(head->target, '?') + 1));

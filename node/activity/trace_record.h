@@ -48,8 +48,8 @@ struct trace_record {
 
 /* Shorten the texts into which a client may have put the query of a signed URL. */
 void trace_cut_credentials(struct gateway_request *request);
-/* The parameters that are no secret, as sent. It borrows from `memory`, which is empty. */
-struct slice trace_query(const struct s3_head *head, struct bytes *memory);
+/* The same for one text, which with `is_path` is a key or contains one. */
+struct slice trace_cut_text(struct slice text, bool is_path);
 
 /* Append the encoded record of a request, at most TRACE_RECORD_BYTES_MAX. */
 void trace_record_write(const struct gateway_request *request, uint64_t now_ms, struct bytes *out);

@@ -5,7 +5,7 @@ shale_module(node_admin
             admin_keys.c admin_login.c admin_places.c admin_profiles.c admin_rebalance.c
             admin_recovery.c admin_removal.c admin_rights.c admin_storage.c admin_usage.c
             minio_health.c process_metrics.c request_log.c
-            request_format.c request_format_minio.c
+            request_format.c request_format_minio.c request_secrets.c
             usage_metrics.c admin_holds.c admin_problems.c
             admin_bucket_class.c admin_bucket_slashes.c admin_ranges.c admin_lost_found.c
             admin_provision.c

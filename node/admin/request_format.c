@@ -1,6 +1,7 @@
 /* See request_format.h. Every request takes this path, so it builds no JSON tree. */
 #include "request_format.h"
 
+#include "gateway/request_trail.h"
 #include "s3/uri.h"
 #include "version_id.h"
 
@@ -8,8 +9,8 @@
 #include <stdio.h>
 #include <time.h>
 
-/* An escape makes six bytes of one. */
-enum { PART_BYTES_MAX = 150 << 10, CHANGE_BYTES = 24 };
+/* An escape makes six bytes of one, and headers and claims need room too. */
+enum { PART_BYTES_MAX = 140 << 10, CHANGE_BYTES = 24 };
 
 bool request_part_next(struct request_part *part)
 {
@@ -66,6 +67,29 @@ static void append_unless_empty(struct bytes *out, const char *name, const char 
         append_text(out, name, slice_of_text(text));
 }
 
+static void append_version(struct bytes *out, const struct changed_version *version)
+{
+    if (version->is_named)
+        append_unless_empty(out,
+                            ",\"version\":", version_id_of(version->has_id, version->stamp).text);
+}
+
+static void append_trail(struct bytes *out, const struct request_trail *trail)
+{
+    if (trail->source.bucket.bytes > 0) {
+        append_text(out, ",\"source_bucket\":", trail->source.bucket);
+        append_text(out, ",\"source_key\":", trail->source.key);
+    }
+    for (uint32_t i = 0; i < trail->read_count; i++) {
+        bytes_append_text(out, i == 0 ? ",\"reads\":[" : ",");
+        append_text(out, "{\"bucket\":", trail->reads[i].bucket);
+        append_text(out, ",\"key\":", trail->reads[i].key);
+        append_version(out, &trail->reads[i].version);
+        bytes_append_text(out, i + 1 == trail->read_count ? "}]" : "}");
+    }
+    append_unless_empty(out, ",\"issued_key\":", trail->issued.access_key);
+}
+
 static void append_change(struct bytes *out, const struct object_change *change)
 {
     static const char *const actions[] = {[LOGGED_WRITE] = "write",
@@ -75,9 +99,7 @@ static void append_change(struct bytes *out, const struct object_change *change)
     const struct changed_version *version = &change->version;
     append_text(out, "{\"action\":", slice_of_text(actions[change->action]));
     append_text(out, ",\"key\":", change->key);
-    if (version->is_named)
-        append_unless_empty(out,
-                            ",\"version\":", version_id_of(version->has_id, version->stamp).text);
+    append_version(out, version);
     if (version->is_marker)
         bytes_append_text(out, ",\"delete_marker\":true");
     append_unless_empty(out, ",\"error\":", change->error);
@@ -127,6 +149,8 @@ void request_format(struct bytes *out, const struct request_part *part)
     append_unless_empty(out, ",\"caller\":", request->caller);
     if (request->target.bytes > 0)
         append_text(out, ",\"target\":", request->target);
+    if (request->trail != NULL)
+        append_trail(out, request->trail);
     append_changes(out, ",\"changes\":[", part, false);
     append_changes(out, ",\"failed\":[", part, true);
     if (!is_first || !part->is_last)

@@ -26,7 +26,10 @@ struct request_log {
     _Atomic bool has_warned;       /* and has not yet said how many were dropped */
     const struct audit_target *targets;
     uint32_t target_count;
-    struct audit_queue *audits[];
+    struct audit {
+        struct audit_queue *queue;
+        struct event_transport transport;
+    } audits[];
 };
 
 /* --- dropped lines --- */
@@ -72,7 +75,8 @@ static void add_part(struct request_log *log, const struct request_part *part, i
         bool is_minios = log->targets[i].minio_config != NULL;
         if (is_minios && minio.bytes == 0)
             request_format_minio(&minio, part);
-        audit_queue_add(log->audits[i], bytes_slice(is_minios ? &minio : &own), is_change, now_s);
+        audit_queue_add(log->audits[i].queue, bytes_slice(is_minios ? &minio : &own), is_change,
+                        now_s);
     }
 }
 
@@ -85,6 +89,7 @@ void request_log_add(void *context, const struct gateway_request *request)
     if (!request->is_authenticated) { /* whoever knows a key must not be able to blame its user */
         shown.user = REQUEST_USER_ANONYMOUS;
         shown.parent_key = shown.session = shown.subject = NULL;
+        shown.session_expires_ms = 0;
         if (request->error != NULL)
             trace_cut_credentials(&shown);
     }
@@ -127,17 +132,28 @@ static enum err open_file(struct request_log *log, struct metrics *metrics, uint
     return options.path != NULL ? await_file(log, deadline_ms) : OK;
 }
 
+static enum err open_audits(struct request_log *log, uint32_t count, struct metrics *metrics)
+{
+    for (; log->target_count < count; log->target_count++) {
+        const struct audit_target *target = &log->targets[log->target_count];
+        struct audit *audit = &log->audits[log->target_count];
+        audit->transport = target_transport_presenting(&target->certificate);
+        TRY(audit_queue_open(target, metrics, &audit->queue));
+    }
+    return OK;
+}
+
 enum err request_log_open(const char *path, const struct audit_target *targets,
                           uint32_t target_count, struct metrics *metrics,
                           struct request_log **out_log)
 {
-    struct request_log *log = mem_alloc_array(1, sizeof *log + target_count * sizeof(void *));
+    struct request_log *log = mem_alloc_array(1, sizeof *log + target_count * sizeof(struct audit));
     log->path = path;
     log->targets = targets;
-    for (; log->target_count < target_count; log->target_count++)
-        log->audits[log->target_count] = audit_queue_new(&targets[log->target_count], metrics);
     uint64_t deadline_ms = log_queue_deadline_ms(OPEN_MS);
-    enum err err = path != NULL ? open_file(log, metrics, deadline_ms) : OK;
+    enum err err = open_audits(log, target_count, metrics);
+    if (err == OK && path != NULL)
+        err = open_file(log, metrics, deadline_ms);
     if (err == OK)
         *out_log = log;
     else
@@ -148,14 +164,14 @@ enum err request_log_open(const char *path, const struct audit_target *targets,
 enum err request_log_start(struct io *io, struct request_log *log, struct meta_client *meta)
 {
     for (uint32_t i = 0; log != NULL && i < log->target_count; i++)
-        TRY(audit_queue_start(io, log->audits[i], meta, &TARGET_TRANSPORT));
+        TRY(audit_queue_start(io, log->audits[i].queue, meta, &log->audits[i].transport));
     return OK;
 }
 
 void request_log_stop(struct io *io, struct request_log *log, uint64_t deadline_ns)
 {
     for (uint32_t i = 0; log != NULL && i < log->target_count; i++)
-        audit_queue_stop(io, log->audits[i], deadline_ns);
+        audit_queue_stop(io, log->audits[i].queue, deadline_ns);
 }
 
 void request_log_close(struct request_log *log, uint64_t deadline_ms)
@@ -166,6 +182,6 @@ void request_log_close(struct request_log *log, uint64_t deadline_ms)
                  "hangs, the kernel keeps this process until it responds path=%s",
                  log->path);
     for (uint32_t i = 0; log != NULL && i < log->target_count; i++)
-        audit_queue_free(log->audits[i]);
+        audit_queue_close(log->audits[i].queue, deadline_ms);
     mem_free(log);
 }

@@ -268,6 +268,8 @@ void check_audit(struct io *io, struct check *check)
         check_report(check, "this host has dropped at least %" PRId64 " audit records", dropped);
     else if (metrics_range(metrics, "shale_audit_target_failing").max > 0)
         check_report(check, "this host cannot deliver audit records");
+    else if (metrics_range(metrics, "shale_audit_queue_dir_failing").max > 0)
+        check_report(check, "this host cannot use the queue directory of an audit target");
 }
 
 /* `fault_of` returns NULL for a target without the problem. */

@@ -286,9 +286,10 @@ const struct problem PROBLEMS[] = {
      "repair the target or raise its limit; see `shale admin targets`", READS_METADATA, ACTION,
      EFFECT("writes that cause events fail, or their events are lost"), .follows = FAULT_DELIVERY},
     {"audit_incomplete", SEVERITY_WARNING, check_audit,
-     "cannot deliver audit records, or has dropped some in the last day",
-     "repair the audit target or the request log's disk; that host's log shows the cause", BIT(29),
-     PER_HOST, EFFECT("some requests may leave no record")},
+     "cannot deliver or store audit records, or has dropped some in the last day",
+     "repair the audit target, its queue directory or the request log's disk; that host's log "
+     "shows the cause",
+     BIT(29), PER_HOST, EFFECT("some requests may leave no record")},
     {"import_unresolved", SEVERITY_ERROR, check_imports,
      "an import is unfinished, incomplete or unchecked", "see `shale admin imports`",
      READS_METADATA, ACTION, EFFECT("imported data can be missing or differ from its source")},

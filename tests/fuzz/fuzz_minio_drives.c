@@ -1,11 +1,11 @@
 /* What `shale import` reads from MinIO's drives. */
 #include "base/encode.h"
 #include "base/mem.h"
+#include "base/s2.h"
 #include "drive_format.h"
 #include "fs_meta.h"
 #include "minio_cipher.h"
 #include "msgpack.h"
-#include "s2.h"
 #include "version_reader.h"
 
 #include <xxhash.h>

@@ -2,9 +2,9 @@
 #include "version_reader.h"
 
 #include "base/mem.h"
+#include "base/s2.h"
 #include "base/text.h"
 #include "msgpack.h"
-#include "s2.h"
 
 enum { MD5_BYTES = 16, SEALED_ETAG_BYTES = MD5_BYTES + DARE_OVERHEAD_BYTES };
 #define ASK_MINIO "start MinIO and import from its endpoint"

@@ -13,7 +13,9 @@
 struct event_transport;
 struct gateway;
 struct http_transport;
+struct json_t;
 struct login_limiter;
+struct request_trail;
 struct website_domains;
 
 /* Callers who are not users. No user's name begins with a parenthesis. */
@@ -40,10 +42,14 @@ struct gateway_request {
     /* Of temporary credentials: the key that they were issued for, RoleSessionName, and the subject
      * of a web identity. Otherwise NULL or empty. */
     const char *parent_key, *session, *subject;
-    struct object_changes changes; /* in `bucket`, if gateway_options.lists_changes */
-    const char *caller;            /* of an administrator, as in node/audit.h; else NULL */
-    struct slice target;           /* likewise, without secrets */
-    bool bucket_exists;            /* false also if it was not looked up */
+    uint64_t session_expires_ms;       /* likewise, or 0 */
+    const struct json_t *claims;       /* as permissions_claims, or NULL */
+    const struct request_trail *trail; /* gateway/request_trail.h; may be NULL */
+    const struct exchange *response;   /* NULL: none was sent, or the request goes on */
+    struct object_changes changes;     /* in `bucket`, if gateway_options.lists_changes */
+    const char *caller;                /* of an administrator, as in node/audit.h; else NULL */
+    struct slice target;               /* likewise, without secrets */
+    bool bucket_exists;                /* false also if it was not looked up */
     unsigned status;
     const char *error; /* S3's code; NULL: answered as asked */
     uint64_t received_bytes, sent_bytes;
@@ -91,7 +97,7 @@ struct gateway_options {
     /* Told of each request, on its reactor; does not wait. May be NULL. */
     void (*finished)(struct io *io, void *context, const struct gateway_request *request);
     void *finished_context;
-    bool lists_changes; /* for `finished` */
+    bool lists_changes; /* for `finished`; also the trail, the claims and the response */
 };
 
 /* One for the process, shared by all reactors. */

@@ -65,13 +65,14 @@ def test_minios_file_of_variables_takes_effect_or_stops_the_start(tmp_path):
 
 
 def test_a_target_that_would_lose_events_or_records_stops_the_start():
-    audit = {"AUDIT_WEBHOOK_ENABLE": "on", "AUDIT_WEBHOOK_ENDPOINT": "http://127.0.0.1:1"}
+    audit = {"AUDIT_WEBHOOK_ENABLE": "on", "AUDIT_WEBHOOK_ENDPOINT": "https://127.0.0.1:1"}
     for variables, message in [
         ({"NOTIFY_KAFKA_ENABLE": "on", "NOTIFY_KAFKA_BROKERS": "127.0.0.1:1"}, "without MINIO_NOTIFY_KAFKA_TOPIC"),
         ({"NOTIFY_AMQP_ENABLE": "on", "NOTIFY_AMQP_URL": "amqp://ann:hunter2@127.0.0.1:1"}, "needs an exchange"),
         ({"AUDIT_WEBHOOK_ENABLE_B": "on"}, "without MINIO_AUDIT_WEBHOOK_ENDPOINT_B"),
-        (audit | {"AUDIT_WEBHOOK_QUEUE_DIR": "hunter2"}, "QUEUE_DIR: records wait in memory"),
-        (audit | {"AUDIT_WEBHOOK_CLIENT_CERT": "hunter2"}, "CLIENT_CERT: Shale presents no client certificate"),
+        (audit | {"AUDIT_WEBHOOK_ENDPOINT": "http://ann:hunter2%@127.0.0.1:1"}, "are not percent-encoded"),
+        (audit | {"AUDIT_WEBHOOK_CLIENT_CERT": "hunter2"}, "CLIENT_CERT: a certificate and its key must be given"),
+        (audit | {"AUDIT_WEBHOOK_CLIENT_CERT": "hunter2", "AUDIT_WEBHOOK_CLIENT_KEY": "hunter2"}, "is unreadable"),
         (audit | {"AUDIT_WEBHOOK_QUEUE_SIZE": "1,000"}, "QUEUE_SIZE: expected a number"),
     ]:
         says = verdict(**{f"MINIO_{name}": value for name, value in variables.items()})

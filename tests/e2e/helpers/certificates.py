@@ -21,13 +21,13 @@ class Authority:
             *("-addext", "basicConstraints=critical,CA:TRUE", "-addext", "keyUsage=critical,keyCertSign"),
         )
 
-    def give(self, name, serial, kind="ec", days=1, address="127.0.0.1", name_of_host="localhost"):
+    def give(self, name, serial, kind="ec", days=1, address="127.0.0.1", name_of_host="localhost", use="server"):
         """(certificate, key) for `address`."""
         certificate, key, request = (self.folder / f"{name}{end}" for end in (".pem", "-key.pem", ".csr"))
         kinds = {"ec": ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"], "rsa": ["rsa:2048"]}
         extensions = self.folder / "extensions"
         addresses = f"IP:{address}," if address else ""
-        extensions.write_text(f"subjectAltName={addresses}DNS:{name_of_host}\nextendedKeyUsage=serverAuth\n")
+        extensions.write_text(f"subjectAltName={addresses}DNS:{name_of_host}\nextendedKeyUsage={use}Auth\n")
         openssl(
             *("req", "-newkey", *kinds[kind], "-nodes", "-subj", f"/CN={name_of_host}"),
             *("-keyout", key, "-out", request),

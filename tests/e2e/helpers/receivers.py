@@ -54,11 +54,14 @@ def key_of(record):
 
 
 class Webhook(http.server.ThreadingHTTPServer):
-    """Responds with `status`, and keeps every request with the status that it got. `pair`: HTTPS."""
+    """Responds with `status`, and keeps every request with the status that it got. `pair`: HTTPS.
+
+    `client_ca`: clients need a certificate from it.
+    """
 
     request_queue_size = 64
 
-    def __init__(self, pair=None):
+    def __init__(self, pair=None, client_ca=None):
         super().__init__(("127.0.0.1", 0), _WebhookHandler)
         self.status, self.headers, self.body = 200, {}, b""
         self.responds = threading.Event()
@@ -68,6 +71,9 @@ class Webhook(http.server.ThreadingHTTPServer):
         if pair:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(*pair)
+            if client_ca:
+                context.verify_mode = ssl.CERT_REQUIRED
+                context.load_verify_locations(client_ca)
             self.socket = context.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 

@@ -1,4 +1,4 @@
-"""The request log names the user and the changed objects of every request (docs/reference/request-log.md)."""
+"""The request log names the user, and the objects that a request changes or reads (docs/reference/request-log.md)."""
 
 import json
 import urllib.parse
@@ -7,7 +7,7 @@ import pytest
 from helpers import gcs
 from helpers.access_site import Caller, Request, allow, deny, running_site, tagging
 from helpers.commands import admin
-from helpers.console_client import Console
+from helpers.console_client import Console, send
 from helpers.server import ACCESS_KEY, SECRET_KEY
 from helpers.webhdfs import WebHdfs
 from helpers.wire import eventually
@@ -38,6 +38,14 @@ def changes(site, bucket, user=None):
         for record in records(site, bucket)
         for change in record.get("changes", ())
         if user in (None, record["user"])
+    ]
+
+
+def reads(site, bucket):
+    return [
+        (record["operation"], read["bucket"], read["key"], read.get("version"))
+        for record in records(site, bucket)
+        for read in record.get("reads", ())
     ]
 
 
@@ -84,6 +92,34 @@ def test_every_write_and_deletion_has_its_version(site):
     assert [change["version"] for change in listed if change.get("delete_marker")] == [marker, marker]
 
 
+def test_downloads_and_copies_name_the_version_that_they_read(site):
+    s3, source, bucket = site.s3, versioned(site), site.bucket()
+    old, new = (s3.put_object(Bucket=source, Key="a ü", Body=b"12")["VersionId"] for _ in range(2))
+    named, at = {"Bucket": source, "Key": "a ü"}, {"Bucket": bucket, "Key": "copy"}
+    s3.head_object(**named)
+    s3.get_object(**named)["Body"].read()
+    s3.copy_object(**at, CopySource=named)
+    upload = s3.create_multipart_upload(**at)["UploadId"]
+    s3.upload_part_copy(**at, UploadId=upload, PartNumber=1, CopySource=named | {"VersionId": old})
+    writer = site.user(allow("PutObject", "*"))
+    assert writer.status("PUT", bucket, "denied", headers={"x-amz-copy-source": f"{source}/secret"}) == 403
+    assert reads(site, source) == [("GetObject", source, "a ü", new)]
+    assert reads(site, bucket) == [("CopyObject", source, "a ü", new), ("UploadPartCopy", source, "a ü", old)]
+    sources = [(one["source_bucket"], one["source_key"]) for one in records(site, bucket) if "source_key" in one]
+    assert sources == [(source, "a ü"), (source, "a ü"), (source, "secret")]
+
+
+def test_an_archive_of_the_console_lists_its_objects(site):
+    bucket = site.bucket()
+    for key in "ab":
+        site.root.must("PUT", bucket, f"folder/{key}")
+    console = Console(site.host.admin_port).login(site.ann.access_key, site.ann.secret_key)
+    order = {"token": console.token, "bucket": bucket, "folder": "", "name": "z", "prefixes": ["folder/"], "keys": []}
+    assert send(console.port, "POST", "/console/api/archive", f"json={json.dumps(order)}\r\n").status == 200
+    assert reads(site, bucket) == [("GetObject", bucket, f"folder/{key}", None) for key in "ab"]
+    assert {one["user"] for one in records(site, bucket) if "reads" in one} == {site.ann.name}
+
+
 def test_only_keys_that_are_gone_count_as_deleted(site):
     bucket = site.bucket()
     for key in ("gone", "kept"):
@@ -118,6 +154,8 @@ def test_the_user_is_the_one_who_has_proven_the_credential(site):
     assert [by_key[key]["parent_key"] for key in ("session", "console")] == 2 * [ann.access_key]
     assert by_key["session"]["session"] == "nightly" and by_key[None]["user"] == "(root)"
     assert (by_key["forged"]["user"], by_key["forged"]["access_key"]) == ("(anonymous)", ann.access_key)
+    (issuing,) = [one for one in records(site, None) if one.get("issued_key") == session.access_key]
+    assert (issuing["operation"], issuing["user"]) == ("AssumeRole", ann.name)
     for secret in (ann.secret_key, session.secret_key, session.token, "hunter2"):
         assert secret not in site.log.read_text()
 
@@ -134,6 +172,8 @@ def test_directories_list_their_objects(site):
     assert fs.call("DELETE", f"/{bucket}/new", recursive="true").outcome is True
     fs.create(f"/{bucket}/file", b"1")
     assert fs.call("APPEND", f"/{bucket}/file", b"2").status == 200
+    assert fs.call("OPEN", f"/{bucket}/file").status == 200
+    assert reads(site, bucket) == [("GetObject", bucket, "file", None)]
     assert fs.call("DELETE", f"/{bucket}/file").outcome is True
     expected = [
         (action, f"{folder}/{name}") for name in names for action, folder in (("delete", "old"), ("write", "new"))
@@ -165,6 +205,8 @@ def test_google_clouds_requests_list_their_objects(site):
         ["write a", "write b", "update a", "write c", "write d", "delete d", "write e", "delete e"]
     )
     assert all(version for _, _, version in found)
+    a, b = ((bucket, key, version) for _, key, version in (found[2], found[1]))
+    assert reads(site, bucket) == [("PutObject", *a), ("PutObject", *b), ("CopyObject", *a)]
 
 
 def test_a_snapshot_restore_lists_its_objects(site):

@@ -14,6 +14,8 @@ struct http_client_options {
     const char *address;            /* "HOST" or "HOST:PORT"; also sent as the Host header */
     bool https;                     /* with TLS 1.2 or later */
     const struct http_trust *trust; /* borrowed for the client's lifetime */
+    /* The PEM files of a client certificate, which each new connection reads; or both NULL. */
+    const char *certificate_file, *key_file;
     /* Honour HTTPS_PROXY, HTTP_PROXY and NO_PROXY, in lower or upper case, unless the address is
      * "localhost" or a loopback address. */
     bool uses_proxy;

@@ -94,6 +94,8 @@ struct exchange {
     uint32_t header_count;
     uint64_t content_bytes;
     uint64_t body_bytes_sent; /* or given to the transport */
+    uint64_t responded_ns;    /* if `times_response` */
+    bool times_response;
     bool responded;
     bool is_withdrawn; /* the slice of the last exchange_send */
     bool close;        /* close the connection after the answer */

@@ -3,9 +3,9 @@
 #include "base/crc.h"
 #include "base/encode.h"
 #include "base/mem.h"
+#include "base/s2.h"
 #include "confined.h"
 #include "key_walk.h"
-#include "s2.h"
 #include "version_reader.h"
 #include "xl_block.h"
 

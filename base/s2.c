@@ -1,5 +1,5 @@
-/* See s2.h. */
-#include "s2.h"
+/* See base/s2.h. */
+#include "base/s2.h"
 
 #include "base/crc.h"
 #include "base/encode.h"
@@ -62,6 +62,14 @@ static void decode_block(struct decoder *in, struct bytes *out)
         }
         done += length;
     }
+}
+
+enum err s2_decode_block(struct slice block, struct bytes *out)
+{
+    bytes_clear(out);
+    struct decoder in = decoder_of(block);
+    decode_block(&in, out);
+    return decode_finish(&in, "S2 block");
 }
 
 enum err s2_decode_chunk(uint8_t type, struct slice body, struct bytes *out)

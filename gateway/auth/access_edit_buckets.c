@@ -79,16 +79,34 @@ static bool may_name(const struct bucket_lookup *listed, const json_t *names)
     return after != NULL;
 }
 
+/* The buckets whose policies mention the names. The result borrows `terms`, which starts empty. */
+static struct bucket_iterator buckets_naming(const struct access_editor *editor,
+                                             const json_t *names, struct bytes *terms)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        selection_add(terms, SELECT_WORD, slice_of_text(statement_text(names, i)));
+    return (struct bucket_iterator){.client = editor->meta,
+                                    .looks_up = true,
+                                    .kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY),
+                                    .selection = selection_of(0, terms)};
+}
+
+enum err editor_find_grants(struct access_editor *editor, const json_t *names, bool *out_found)
+{
+    AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
+    AUTO_VALUE(bucket_iterator) buckets = buckets_naming(editor, names, &terms);
+    bool found = false;
+    while (!found && bucket_iterator_next(editor->io, &buckets))
+        found = buckets.bucket->has_policy && may_name(&buckets.lookup, names);
+    TRY(buckets.err);
+    *out_found = found;
+    return OK;
+}
+
 enum err editor_remove_grants(struct access_editor *editor, const json_t *names)
 {
     AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
-    for (size_t i = 0; i < json_array_size(names); i++)
-        selection_add(&terms, SELECT_WORD, slice_of_text(statement_text(names, i)));
-    AUTO_VALUE(bucket_iterator)
-    buckets = {.client = editor->meta,
-               .looks_up = true,
-               .kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY),
-               .selection = selection_of(0, &terms)};
+    AUTO_VALUE(bucket_iterator) buckets = buckets_naming(editor, names, &terms);
     while (bucket_iterator_next(editor->io, &buckets)) {
         uint32_t write_count = editor->write_count;
         if (buckets.bucket->has_policy && may_name(&buckets.lookup, names))

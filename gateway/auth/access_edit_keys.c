@@ -111,6 +111,20 @@ enum err access_key_set_ldap_owner(struct access_editor *editor, struct identity
 
 /* --- storing --- */
 
+enum err access_key_check_choice(struct access_editor *editor, const char *access_key)
+{
+    json_auto_t *user = NULL;
+    json_auto_t *names = json_pack("[s]", access_key);
+    bool is_granted = false;
+    TRY(access_record_find(editor, ACCESS_USER, slice_of_text(access_key), &user));
+    TRY(editor_find_grants(editor, names, &is_granted));
+    if (user == NULL && !is_granted && !is_external_user_name(slice_of_text(access_key)))
+        return OK;
+    return access_refuse(editor, ERR_LOCKED,
+                         "cannot create the key: a user or a bucket policy has its name; choose "
+                         "another access key");
+}
+
 enum err access_check_delegation(struct access_editor *editor, enum s3_error error,
                                  const struct s3_failure *failure)
 {
@@ -158,6 +172,9 @@ static enum err store_once(struct access_editor *editor, struct key_request *req
         .user = key->user, .access_key = key->access_key, .sets_secret = true};
     key->id = editor_new_id(editor);
     TRY(find_key(editor, key->access_key, &stored));
+    if (stored.identity != NULL && request->must_be_new)
+        return access_refuse(editor, ERR_PRECONDITION,
+                             "cannot create the key: the access key is already taken");
     if (stored.identity != NULL)
         TRY(inherit(editor, request, &stored, &change.sets_secret));
     if (stored.options == NULL && request->must_exist)

@@ -20,5 +20,7 @@ uint64_t editor_new_id(struct access_editor *editor);
 enum err editor_remove_remains(struct access_editor *editor, struct slice user, bool has_grants);
 /* End what bucket policies grant to an array of names, and keep what they deny them. */
 enum err editor_remove_grants(struct access_editor *editor, const json_t *names);
+/* Whether editor_remove_grants could find any. */
+enum err editor_find_grants(struct access_editor *editor, const json_t *names, bool *out_found);
 /* The position of `name` in an array of strings, or the size of the array. */
 size_t name_index(const json_t *names, struct slice name);

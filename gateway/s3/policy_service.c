@@ -37,7 +37,7 @@ static const char *const IGNORED[] = {
     "admin:SiteReplicationAdd", "admin:SiteReplicationDisable", "admin:SiteReplicationInfo",
     "admin:SiteReplicationOperation", "admin:SiteReplicationRemove", "admin:SiteReplicationResync",
     "admin:StartBatchJob", "admin:StorageInfo", "admin:TopLocksInfo",
-    "admin:UpdatePolicyAssociation", "admin:UpdateServiceAccount",
+    "admin:UpdatePolicyAssociation",
     "kms:API", "kms:AssignPolicy", "kms:AuditLog", "kms:DeleteIdentity", "kms:DeleteKey",
     "kms:DeletePolicy", "kms:DescribeIdentity", "kms:DescribePolicy", "kms:DescribeSelfIdentity",
     "kms:ErrorLog", "kms:GetPolicy", "kms:ImportKey", "kms:KeyStatus", "kms:ListIdentities",

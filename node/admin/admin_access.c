@@ -188,15 +188,42 @@ struct admin_result admin_remove_access(struct io *io, const struct admin_call *
 
 /* --- keys --- */
 
-/* Users can describe and limit their own keys. They must not choose the access key, which could be
- * one that a bucket policy names. */
-static bool has_only_owners_fields(const json_t *given)
+/* Users can describe and limit their own keys. A change names its key, and cannot make a service
+ * account an independent key. */
+static bool has_only_owners_fields(const json_t *given, bool allows_pair)
 {
-    static const char *const fields[] = {"name", "description", "expires", "policy"};
-    size_t count = 0;
+    static const char *const fields[] = {"name", "description", "expires", "policy", "disabled"};
+    size_t count = json_is_true(json_object_get(given, "service_account"));
     for (size_t i = 0; i < COUNT_OF(fields); i++)
         count += json_object_get(given, fields[i]) != NULL;
+    if (allows_pair)
+        count += (size_t)(json_object_get(given, "access_key") != NULL) +
+                 (json_object_get(given, "secret_key") != NULL);
     return count == json_object_size(given);
+}
+
+/* The route has admitted an administrator, or the owner of the key, whom this restricts.
+ * ERR_LOCKED: it may have responded. */
+static enum err authorize_fields(struct access_editor *editor, const struct admin_call *call,
+                                 struct key_request *request)
+{
+    const char *access_key = json_string_value(json_object_get(request->changes, "access_key"));
+    bool allows_pair = request->must_exist;
+    bool is_administrator = false;
+    if (!request->must_exist && has_only_owners_fields(request->changes, false))
+        return OK;
+    TRY(admin_has_actions(editor->io, call->caller, call->exchange, &is_administrator));
+    if (is_administrator)
+        return OK;
+    if (!request->must_exist)
+        TRY(admin_users_choose_keys(editor->io, editor->meta, &allows_pair));
+    if (access_key == NULL || !has_only_owners_fields(request->changes, allows_pair) ||
+        slice_equal_text(admin_query_text(call->query, "user"), access_key)) /* the password */
+        return admin_authorize_by_actions(editor->io, call->node, call->caller, call->exchange)
+                   ? OK
+                   : ERR_LOCKED;
+    request->must_be_new = !request->must_exist;
+    return OK;
 }
 
 /* `request->key` has a generated pair, which stays if the body has only options. */
@@ -211,9 +238,7 @@ static enum err parse_key_request(struct access_editor *editor, const struct adm
     const json_t *secret_value = json_object_get(given, "secret_key");
     struct identity *key = &request->key;
     request->changes = given;
-    if (!has_only_owners_fields(given) &&
-        !admin_authorize_by_actions(editor->io, call->node, call->caller, call->exchange))
-        return ERR_LOCKED; /* it has responded */
+    TRY(authorize_fields(editor, call, request));
     if (json_object_size(given) > 0 && access_value == NULL && secret_value == NULL)
         return OK;
     request->keeps_secret = secret_value == NULL;
@@ -225,6 +250,8 @@ static enum err parse_key_request(struct access_editor *editor, const struct adm
             editor, ERR_INVALID,
             "invalid credentials: access_key must have 3 to 128 printable characters other than "
             "space, '/', ',' and '=', and secret_key " SECRET_KEY_RULE);
+    if (request->must_be_new)
+        TRY(access_key_check_choice(editor, access_key));
     memcpy(key->access_key, access_key, strlen(access_key) + 1);
     if (secret_key != NULL)
         memcpy(key->secret_key, secret_key, strlen(secret_key) + 1);

@@ -131,6 +131,14 @@ struct admin_result admin_list_keys(struct io *io, const struct admin_call *call
     return admin_error(503, "cannot list the keys: the metadata is unavailable");
 }
 
+enum err admin_users_choose_keys(struct io *io, struct meta_client *meta, bool *out_choose)
+{
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    TRY(cluster_dialect_find(io, meta, &dialect));
+    *out_choose = dialect == DIALECT_MINIO;
+    return OK;
+}
+
 /* --- root's further keys --- */
 
 static enum err audit_provided(const struct node *node, const struct access_editor *editor,

@@ -23,3 +23,7 @@ admin_handler_fn admin_list_keys;
  * existing one keeps its policies, which the operator can have narrowed. */
 enum err admin_provide_user_of_root(const struct node *node, struct access_editor *editor,
                                     struct principal *caller);
+
+/* Whether users may choose the access key and secret of their own new keys, as mc always does. That
+ * needs MinIO's dialect from the start, in which policies give a key nothing for its name. */
+enum err admin_users_choose_keys(struct io *io, struct meta_client *meta, bool *out_choose);

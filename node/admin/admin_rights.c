@@ -5,6 +5,7 @@
 #include "admin_keys.h"
 #include "admin_request.h"
 #include "base/mem.h"
+#include "runtime/deadline.h"
 
 #include <openssl/crypto.h>
 
@@ -114,6 +115,12 @@ static enum err allow_own_keys(struct io *io, struct check *check)
     bool names_caller = user.bytes > 0 && slice_equal(parameter(check, "user"), user);
     if (is_route(check, "GET", "/access/explain") && names_caller)
         return OK;
+    /* Its handler checks the body. As in MinIO, a change needs an Allow. */
+    if (is_route(check, "POST", "/access/key") && names_caller && check->query.count == 2 &&
+        admin_query_switch(&check->query, "existing")) {
+        TRY(require(io, check, ADMIN_UPDATE_KEY, false));
+        return require(io, check, ADMIN_CREATE_KEY, true);
+    }
     if (check->query.count != 1)
         return ERR_NOT_FOUND;
     if (is_route(check, "GET", "/access/keys") && names_caller)
@@ -137,11 +144,29 @@ static enum err authorize(struct io *io, struct check *check, bool admits_owner)
     return as_owner == ERR_NOT_FOUND ? by_rules : as_owner;
 }
 
+static bool has_every_right(const struct admin_caller *caller)
+{
+    return caller->principal == NULL ||
+           (principal_is_root(caller->principal) && !principal_is_limited(caller->principal));
+}
+
+enum err admin_has_actions(struct io *io, const struct admin_caller *caller,
+                           const struct exchange *exchange, bool *out_has)
+{
+    SCOPED_TIMEOUT(io, METADATA_TIMEOUT_NS);
+    AUTO_VALUE(check)
+    check = {
+        .caller = caller, .route = admin_route_find(exchange), .query = admin_query_of(exchange)};
+    enum err err = has_every_right(caller) ? OK : require_actions(io, &check);
+    TRY(err == ERR_PRECONDITION ? OK : err);
+    *out_has = err == OK;
+    return OK;
+}
+
 static bool admit(struct io *io, struct node *node, const struct admin_caller *caller,
                   struct exchange *exchange, bool admits_owner)
 {
-    if (caller->principal == NULL ||
-        (principal_is_root(caller->principal) && !principal_is_limited(caller->principal)))
+    if (has_every_right(caller))
         return true;
     AUTO_VALUE(check)
     check = {

@@ -14,6 +14,9 @@ bool admin_authorize(struct io *io, struct node *node, const struct admin_caller
 /* The same without the exceptions for the caller's own keys, which do not cover every body. */
 bool admin_authorize_by_actions(struct io *io, struct node *node, const struct admin_caller *caller,
                                 struct exchange *exchange);
+/* Whether admin_authorize_by_actions would admit the request. It does not respond. */
+enum err admin_has_actions(struct io *io, const struct admin_caller *caller,
+                           const struct exchange *exchange, bool *out_has);
 
 /* Whether `action` is one of those with which users manage their own keys. */
 bool admin_action_is_for_own_keys(const char *action);

@@ -17,7 +17,7 @@
 static const char *owner_of(struct mc_call *call, const char *parent)
 {
     const struct principal *caller = call->caller->principal;
-    if (parent[0] == '\0')
+    if (parent[0] == '\0' || strcmp(parent, principal_access_key(caller)) == 0)
         return principal_is_root(caller) ? USER_OF_ROOT : principal_user(caller);
     AUTO_STRING holder = mc_key_holder(call, parent);
     return holder != NULL && holder[0] == '\0' ? USER_OF_ROOT : parent;
@@ -123,6 +123,14 @@ static void complete_pair(struct io *io, json_t *body)
     OPENSSL_cleanse(&random, sizeof random);
 }
 
+static bool users_choose_keys(struct mc_call *call)
+{
+    bool choose = false;
+    return mc_found(call, admin_users_choose_keys(call->io, node_meta_client(call->admin->node),
+                                                  &choose)) &&
+           choose;
+}
+
 json_t *mc_add_key(struct mc_call *call)
 {
     struct settings settings = {0};
@@ -138,15 +146,14 @@ json_t *mc_add_key(struct mc_call *call)
     const char *user = owner_of(call, parent);
     json_auto_t *body = translate(call, &settings);
     set_text(body, "access_key", access_key);
-    if (json_is_false(json_object_get(body, "disabled")))
-        (void)json_object_del(body, "disabled"); /* the default must not need admin rights */
     complete_pair(call->io, body);
-    /* A request without settings stays empty, because only that form needs no admin rights. */
-    if (json_object_size(body) > 0)
-        (void)json_object_set_new(body, "service_account", json_true());
-    AUTO_STRING text = json_object_size(body) > 0 ? json_dumps(body, JSON_COMPACT) : NULL;
+    (void)json_object_set_new(body, "service_account", json_true());
+    AUTO_STRING text = json_dumps(body, JSON_COMPACT);
     AUTO_STRING target = mc_target("/access/key", "user", user, NULL);
-    if (!mc_permit(call, "POST", target, slice_of_text(text)) || !mc_permit_secret(call, user, ""))
+    /* Only those who may choose an access key learn which are taken. */
+    bool needs_actions = access_key[0] != '\0' && !users_choose_keys(call);
+    if (!mc_permit(call, "POST", target, slice_of_text(needs_actions ? text : NULL)) ||
+        !mc_permit_secret(call, user, ""))
         return NULL;
     AUTO_STRING holder = mc_key_holder(call, access_key);
     if (holder != NULL || strcmp(access_key, user) == 0)
@@ -245,6 +252,10 @@ json_t *mc_list_keys(struct mc_call *call)
 static void add_all_users(struct mc_call *call, json_t *result, bool with_keys)
 {
     json_auto_t *access = mc_get(call, with_keys ? "/access?key-options=true" : "/access");
+    if (call->status == 403) { /* only at these words does mc ask for the caller's keys instead */
+        call->status = 0;
+        mc_fail(call, 403, "AccessDenied", "Access Denied.");
+    }
     const json_t *users = json_object_get(access, "users");
     const json_t *keys = json_object_get(access, "keys");
     for (size_t i = 0; i < json_array_size(users); i++)

@@ -75,7 +75,7 @@ enum err access_bucket_policy_edit(struct access_editor *editor, const struct bu
 
 struct key_request {
     struct identity key; /* has a valid pair; the functions below set the rest */
-    bool must_exist;
+    bool must_exist, must_be_new;
     bool keeps_secret;                   /* the key exists, and its secret replaces this one */
     json_t *changes;                     /* of the options (gateway/key_options.h), or NULL */
     const struct delegation *delegation; /* of the caller, or NULL */
@@ -86,6 +86,9 @@ enum err access_key_set_owner(struct access_editor *editor, struct identity *key
 /* The same for the LDAP account `dn`, which signs in as `login` (gateway/directory_keys.h). */
 enum err access_key_set_ldap_owner(struct access_editor *editor, struct identity *key,
                                    struct slice dn, struct slice login);
+/* Whether a user may choose `access_key` for a new key. ERR_LOCKED: it is the name of a user, or a
+ * bucket policy grants it something. */
+enum err access_key_check_choice(struct access_editor *editor, const char *access_key);
 /* Create or change a key that has its owner. */
 enum err access_key_store(struct access_editor *editor, struct key_request *request);
 

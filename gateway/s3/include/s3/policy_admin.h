@@ -46,7 +46,8 @@
     X(ADMIN_LIST_KEYS, "admin:ListServiceAccounts")                                                \
     X(ADMIN_CREATE_KEY, "admin:CreateServiceAccount")                                              \
     X(ADMIN_REMOVE_KEY, "admin:RemoveServiceAccount")                                              \
-    X(ADMIN_SERVER_TRACE, "admin:ServerTrace")
+    X(ADMIN_SERVER_TRACE, "admin:ServerTrace")                                                     \
+    X(ADMIN_UPDATE_KEY, "admin:UpdateServiceAccount")
 
 enum admin_action {
 #define X(name, text) name,

@@ -246,7 +246,7 @@ static const char *port_of(const char *address)
 static enum err use_defaults(struct server_options *options, struct command_line *line)
 {
     TRY(set_default(options, line, "address", ":9000"));
-    TRY(set_default(options, line, "cors-origin", "*"));
+    TRY(set_default(options, line, "cors-origin", MINIO_ANY_ORIGIN));
     TRY(set_default(options, line, "minio-metrics", "jwt"));
     const char *port = strcmp(port_of(options->address), ":9000") == 0 ? ":9001" : ":0";
     if (!options->no_console) {

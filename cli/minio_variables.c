@@ -147,6 +147,26 @@ static enum err set_text(struct translation *run, const struct row *row, const c
     return store(run, name, row->flag, text);
 }
 
+/* MinIO's patterns always allow credentials, and a leading wildcard also covers the scheme. */
+static enum err set_origins(struct translation *run, const struct row *row, const char *name)
+{
+    const char *text = NULL;
+    TRY(read_text(run, name, &text));
+    struct slice rest = slice_of_text(text);
+    AUTO_VALUE(bytes) origins = {.max = sizeof MINIO_ANY_ORIGIN * (rest.bytes + 1)};
+    while (rest.bytes > 0) {
+        struct slice origin = slice_trim(slice_take_field(&rest, ','));
+        bool is_any = slice_equal_text(origin, "*");
+        if (origins.bytes > 0)
+            bytes_append_byte(&origins, ',');
+        if (!is_any && slice_starts_with(origin, SLICE_LITERAL("*")) &&
+            slice_find(origin, '/') == origin.bytes)
+            bytes_append_text(&origins, "*://");
+        bytes_append(&origins, is_any ? SLICE_LITERAL(MINIO_ANY_ORIGIN) : origin);
+    }
+    return store_new(run, name, row->flag, slice_to_text(bytes_slice(&origins)));
+}
+
 static enum err set_on_or_off(struct translation *run, const struct row *row, const char *name)
 {
     bool on = false;
@@ -532,7 +552,7 @@ static const struct row ROWS[] = {
     {"MINIO_API_PORT_NUMBER", set_port, .flag = "address"},
     {"MINIO_DOMAIN", set_text, .flag = "domain"},
     {"MINIO_SITE_REGION MINIO_REGION MINIO_REGION_NAME", set_text, .flag = "region"},
-    {"MINIO_API_CORS_ALLOW_ORIGIN", set_text, .flag = "cors-origin"},
+    {"MINIO_API_CORS_ALLOW_ORIGIN", set_origins, .flag = "cors-origin"},
     {"MINIO_API_STALE_UPLOADS_EXPIRY", set_duration, .flag = "abort-idle-uploads"},
     {"MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL", set_duration, .flag = "idle-upload-interval"},
     {"MINIO_SCHEME", check_scheme, .help = "`https` stops the start if there is no certificate."},

@@ -6,6 +6,9 @@
 #pragma once
 #include "options.h"
 
+/* MinIO's `*` as --cors-origin: every origin, and with credentials, unlike a bare `*`. */
+#define MINIO_ANY_ORIGIN "*://*,null"
+
 /* Add the assignments in the file of MINIO_CONFIG_ENV_FILE to the environment, which they
  * override. Call it before command_parse. ERR_INVALID after a usage error has been printed. */
 enum err minio_variables_load_file(const struct command *command);

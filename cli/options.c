@@ -450,7 +450,8 @@ const struct flag server_flags[] = {
      .value = "ORIGIN",
      .set = set_cors_origin,
      .help = "Allow cross-origin requests from this origin to buckets without CORS rules. It can "
-             "contain one `*`. Repeat the flag or separate origins with commas."},
+             "contain `*`; a bare `*` allows no credentials. Repeat the flag or separate origins "
+             "with commas."},
 
     {.heading = "Admin listener"},
     {.name = "admin-address",

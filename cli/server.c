@@ -14,6 +14,7 @@
 #include "extra_listeners.h"
 #include "failed_start.h"
 #include "gateway/cluster_dialect.h"
+#include "gateway/cross_origin_refusal.h"
 #include "gateway/expiry.h"
 #include "gateway/http.h"
 #include "gateway/http_transport.h"
@@ -119,6 +120,11 @@ static void serve_client(struct io *io, void *context, struct exchange *exchange
 static void serve_s3(struct io *io, void *proxy_filter, struct exchange *exchange)
 {
     proxy_filter_serve(io, proxy_filter, exchange);
+}
+
+static void add_cors_to_refusal(struct io *io, void *node, struct exchange *exchange)
+{
+    gateway_add_cors_to_refusal(io, node_gateway(node), exchange);
 }
 
 static void collect(void *context)
@@ -337,6 +343,8 @@ static enum err serve(struct io *io, struct server *server, struct node *node,
     server->node = node;
     waiting_listener_stop(io, &server->waiting);
     enum err err = extra_listeners_start(io, &server->extras, node, &options, &filter_options);
+    options.before_refusal = add_cors_to_refusal; /* the other listeners have other addresses */
+    options.refusal_context = node;
     if (err == OK)
         err = http_server_start(io, &options, &s3);
     if (err != OK) {

@@ -2,7 +2,7 @@ shale_headers(gateway_headers
     HEADERS gateway/audit_queue.h gateway/bucket.h gateway/bucket_setting.h
             gateway/event_dispatcher.h gateway/event_format.h gateway/event_sender.h
             gateway/expiry.h gateway/federation.h gateway/gateway.h gateway/key_document.h
-            gateway/access_edit.h gateway/cluster_dialect.h
+            gateway/access_edit.h gateway/cluster_dialect.h gateway/cross_origin_refusal.h
             gateway/key_options.h gateway/permissions.h gateway/policy_submit.h gateway/principal.h
             gateway/random_word.h gateway/traffic.h gateway/login_limiter.h
             gateway/revocations.h gateway/delegation.h gateway/external_identity.h

@@ -187,8 +187,10 @@ static enum s3_error handle_s3(struct io *io, struct context *context, void *sta
 {
     (void)state;
     const struct gateway_options *options = &context->gateway->options;
-    TRY(s3_request_new(&context->exchange->head, &options->s3, &context->failure,
-                       &context->request));
+    enum s3_error error = s3_request_new(&context->exchange->head, &options->s3, &context->failure,
+                                         &context->request);
+    if (error != S3_OK)
+        return cross_origin_refuse_unparsed(io, context, error);
     /* Before the bucket is looked up, so that the object's lookup can share its read point. */
     if (dispatch_find(s3_request_operation(context->request))->run == op_get_object)
         context_guard_begin(io, context);

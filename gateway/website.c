@@ -294,6 +294,8 @@ static void respond_error(struct io *io, struct context *context, void *state, e
         return error_answer(io, context, error); /* neither has a body */
     unsigned status = s3_error_status(error);
     struct slice key = visit->website.error_key;
+    if (status == 400 && context->request == NULL) /* the path cannot be parsed */
+        cross_origin_prepare_for(io, context, slice_of_text(visit->target.bucket));
     if (key.bytes > 0 && (status == 400 || status == 403 || status == 404)) {
         begin_error(context, error);
         exchange->status = status; /* see object_download.c */

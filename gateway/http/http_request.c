@@ -281,7 +281,10 @@ static bool serve_request(struct io *io, struct connection *connection, bool *ou
     if (request->refusal == S3_OK) {
         run_handler(io, request);
     } else {
+        const struct http_options *options = &connection->reactor->server->options;
         counter_add(metrics->refused, 1);
+        if (options->before_refusal != NULL)
+            options->before_refusal(io, options->refusal_context, &request->exchange);
         http_refuse(io, request, request->refusal, &request->failure);
     }
     counter_add(request->sent ? metrics->sent_bytes : metrics->aborted,

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "caller.h"
 #include "s3/encoded_word.h"
+#include "s3/minio_request.h"
 #include "s3/name.h"
 
 #include <stdio.h>
@@ -52,14 +53,22 @@ static void collect(struct collector *collector, struct slice name, struct slice
         collector->hidden_bytes = value.bytes;
 }
 
+static struct slice default_content_type(const struct context *context)
+{
+    const char *derived = s3_request_minio_meaning(context->request)->content_type;
+    return slice_of_text(derived != NULL ? derived : "binary/octet-stream");
+}
+
 static enum s3_error collect_standard(struct context *context, const struct standard *standard,
                                       struct collector *collector)
 {
     struct slice value = s3_request_header(context->request, standard->header);
-    if (value.data != NULL && !s3_header_value_valid(value))
+    if (value.data == NULL)
+        value = SLICE_LITERAL("");
+    else if (!s3_header_value_valid(value))
         return s3_fail_argument(&context->failure, standard->header, value, "invalid header value");
     if (strcmp(standard->header, "content-type") == 0 && value.bytes == 0)
-        value = SLICE_LITERAL("binary/octet-stream");
+        value = default_content_type(context);
     if (strcmp(standard->header, "x-amz-website-redirect-location") == 0 && value.bytes > 0 &&
         value.data[0] != '/' && !slice_starts_with(value, SLICE_LITERAL("http://")) &&
         !slice_starts_with(value, SLICE_LITERAL("https://")))

@@ -313,6 +313,38 @@ static enum s3_error judge_acl(struct io *io, struct context *context, uint64_t 
     return S3_OK;
 }
 
+/* --- forms and content types --- */
+
+enum s3_error minio_names_prepare_form(struct io *io, struct context *context, struct s3_form *form)
+{
+    bool is_minios = false;
+    TRY(replaces_minio(io, context, &is_minios));
+    if (is_minios)
+        s3_form_read_as_minio(form);
+    return S3_OK;
+}
+
+/* MinIO derives the type of a form without one, but that of other uploads only if their header is
+ * present and empty. */
+static enum s3_error derive_content_type(struct io *io, struct context *context)
+{
+    struct s3_request *request = context->request;
+    enum s3_operation operation = s3_request_operation(request);
+    bool derives = false;
+    if (operation != S3_OP_POST_OBJECT && operation != S3_OP_PUT_OBJECT &&
+        operation != S3_OP_CREATE_MULTIPART_UPLOAD)
+        return S3_OK;
+    struct slice type = s3_request_header(request, "content-type");
+    if (operation == S3_OP_POST_OBJECT)
+        derives = s3_form_is_minios(s3_request_form(request));
+    else if (type.data != NULL && type.bytes == 0 && !names_exactly(context))
+        TRY(replaces_minio(io, context, &derives));
+    if (derives)
+        s3_request_minio_meaning(request)->content_type =
+            s3_minio_content_type(s3_request_key(request));
+    return S3_OK;
+}
+
 enum s3_error minio_names_resolve_request(struct io *io, struct context *context)
 {
     struct s3_request *request = context->request;
@@ -320,6 +352,7 @@ enum s3_error minio_names_resolve_request(struct io *io, struct context *context
     struct named_object named = {.key = s3_request_key(request),
                                  .version_id = s3_request_query(request, "versionId")};
     bool has_acl = false;
+    TRY(derive_content_type(io, context));
     if (creates_with_acl(context) && !names_exactly(context))
         TRY(replaces_minio(io, context, &has_acl));
     if (!has_acl && !needs_resolving(&named))

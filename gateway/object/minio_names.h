@@ -1,12 +1,15 @@
-/* Lets applications keep MinIO's version ids, keys with a leading slash and ignored ACLs
- * (docs/reference/import.md#references-and-habits). This applies to S3 requests in a cluster with
- * MinIO's dialect, except that slashes follow gateway/bucket_slashes.h. Requests that have none of
- * the three cost no lookup.
+/* Lets applications keep MinIO's version ids, keys with a leading slash, ignored ACLs
+ * (docs/reference/import.md#references-and-habits), forms and derived content types. This applies
+ * to S3 requests in a cluster with MinIO's dialect, except that slashes follow
+ * gateway/bucket_slashes.h. Requests that have none of these cost no lookup.
  *
  * Names are resolved before authorization, so that fails only if the metadata does. */
 #pragma once
 #include "context.h"
 
+/* Choose how a new form is read. */
+enum s3_error minio_names_prepare_form(struct io *io, struct context *context,
+                                       struct s3_form *form);
 /* Set the s3_minio_meaning of the verified request. */
 enum s3_error minio_names_resolve_request(struct io *io, struct context *context);
 

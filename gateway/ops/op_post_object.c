@@ -9,6 +9,7 @@
 #include "operations.h"
 #include "read_only.h"
 #include "s3/body.h"
+#include "s3/minio_request.h"
 #include "s3/name.h"
 #include "s3/post_policy.h"
 #include "s3/uri.h"
@@ -22,10 +23,19 @@ static struct slice field(const struct context *context, const char *name)
     return s3_form_field(s3_request_form(context->request), name);
 }
 
-static enum s3_error form_of_head(struct context *context, struct s3_form **out_form)
+static bool is_minios(const struct context *context)
+{
+    return s3_form_is_minios(s3_request_form(context->request));
+}
+
+static enum s3_error form_of_head(struct io *io, struct context *context, struct s3_form **out_form)
 {
     const struct s3_header *type = s3_head_find(s3_request_head(context->request), "content-type");
-    return s3_form_new(type == NULL ? slice_of(NULL, 0) : type->value, &context->failure, out_form);
+    AUTO(s3_form) form = NULL;
+    TRY(s3_form_new(type == NULL ? slice_of(NULL, 0) : type->value, &context->failure, &form));
+    TRY(minio_names_prepare_form(io, context, form));
+    *out_form = TAKE(form);
+    return S3_OK;
 }
 
 /* The field `tagging` holds the document of PutObjectTagging. */
@@ -63,11 +73,16 @@ static enum s3_error check_policy(struct io *io, struct context *context,
     AUTO(s3_post_policy) policy = NULL;
     uint64_t min;
     uint64_t max;
-    TRY(s3_post_policy_new(text, &context->failure, &policy));
+    TRY(s3_post_policy_new(text, is_minios(context), &context->failure, &policy));
     TRY(s3_post_policy_check(policy, fields, s3_request_bucket(context->request), io_wall_ms(io),
                              &context->failure));
     s3_post_policy_range(policy, &min, &max);
     form_body_limit(body, min, max);
+    /* The sender must not turn an upload into a web page by the name of its file. */
+    const char **type = &s3_request_minio_meaning(context->request)->content_type;
+    if (*type != NULL && s3_content_type_is_active(*type) &&
+        !s3_post_policy_trusts_extension(policy))
+        *type = S3_MINIO_UNKNOWN_TYPE;
     return S3_OK;
 }
 
@@ -117,7 +132,7 @@ static enum s3_error check_checksum_names(struct context *context)
 }
 
 /* Where the object can be found: as the client addressed its bucket. S3 writes the key of a form
- * without slashes. */
+ * without slashes, and MinIO with them. */
 static void append_location(struct bytes *location, const struct context *context)
 {
     struct slice host = s3_request_header(context->request, "host");
@@ -129,14 +144,16 @@ static void append_location(struct bytes *location, const struct context *contex
     bytes_append(location, path);
     if (path.data[path.bytes - 1] != '/')
         bytes_append_byte(location, '/');
-    s3_uri_encode(location, s3_request_key(context->request), false);
+    s3_uri_encode(location, s3_request_key(context->request), is_minios(context));
 }
 
-/* A URL that a browser can be sent to; S3 does as if any other were not there. */
-static bool is_redirect(struct slice url)
+/* A URL that a browser can be sent to; S3 does as if any other were not there. MinIO also takes
+ * relative URLs and other schemes. */
+static bool is_redirect(const struct context *context, struct slice url)
 {
-    return url.bytes <= S3_HEADER_LINE_BYTES_MAX / 2 && s3_header_value_valid(url) &&
-           (slice_starts_with(url, SLICE_LITERAL("http://")) ||
+    return url.data != NULL && url.bytes > 0 && url.bytes <= S3_HEADER_LINE_BYTES_MAX / 2 &&
+           s3_header_value_valid(url) &&
+           (is_minios(context) || slice_starts_with(url, SLICE_LITERAL("http://")) ||
             slice_starts_with(url, SLICE_LITERAL("https://")));
 }
 
@@ -176,11 +193,11 @@ static enum s3_error answer(struct io *io, struct context *context,
 {
     struct slice redirect = field(context, "success_action_redirect");
     struct slice status = field(context, "success_action_status");
-    if (redirect.data == NULL)
+    if (redirect.data == NULL && !is_minios(context))
         redirect = field(context, "redirect"); /* its former name */
     context_etag_header(context, &stored->etag);
     context_checksum_headers(context, &stored->checksum, 0, stored->checksum.type);
-    if (is_redirect(redirect))
+    if (is_redirect(context, redirect))
         return answer_redirect(io, context, redirect, &stored->etag);
     AUTO_VALUE(bytes) location = {.max = LOCATION_BYTES_MAX};
     append_location(&location, context);
@@ -193,7 +210,7 @@ static enum s3_error answer(struct io *io, struct context *context,
 enum s3_error op_post_object(struct io *io, struct context *context)
 {
     AUTO(s3_form) form = NULL;
-    TRY(form_of_head(context, &form));
+    TRY(form_of_head(io, context, &form));
     AUTO(form_body) body = NULL;
     AUTO_VALUE(object_draft) draft = {.tags.max = TAGS_BYTES_MAX};
     TRY(read_fields(io, context, &form, &draft.tags, &body));

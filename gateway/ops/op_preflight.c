@@ -6,12 +6,6 @@
 
 enum { SHOWN_BYTES_MAX = 256 }; /* of a value in a message */
 
-static struct slice header_of(const struct context *context, const char *name)
-{
-    const struct s3_header *header = s3_head_find(&context->exchange->head, name);
-    return header == NULL ? slice_of(NULL, 0) : header->value;
-}
-
 static enum s3_error refuse(struct context *context, struct slice method, const char *why)
 {
     enum s3_error error =
@@ -45,30 +39,9 @@ static enum s3_error check_headers(struct context *context, struct slice headers
     return S3_OK;
 }
 
-/* The names asked for, all of which are allowed. */
-static void allow_headers(struct context *context, struct slice headers)
-{
-    AUTO_VALUE(bytes) list = {.max = 2 * S3_HEADER_LINE_BYTES_MAX};
-    struct slice name;
-    while (cors_next_name(&headers, &name)) {
-        if (list.bytes > 0)
-            bytes_append_text(&list, ", ");
-        bytes_append(&list, name);
-    }
-    for (size_t i = 0; i < list.bytes; i++)
-        if (list.data[i] >= 'A' && list.data[i] <= 'Z')
-            list.data[i] = (uint8_t)(list.data[i] - 'A' + 'a');
-    if (list.bytes > 0 && !list.overflow)
-        exchange_header(context->exchange, "Access-Control-Allow-Headers", bytes_slice(&list));
-}
-
 enum s3_error op_preflight(struct io *io, struct context *context)
 {
-    struct cors_question question = {
-        .origin = cross_origin_of(context),
-        .method = header_of(context, "access-control-request-method"),
-        .headers = header_of(context, "access-control-request-headers"),
-    };
+    struct cors_question question = cross_origin_question(context);
     if (question.origin.bytes == 0)
         return S3_FAIL_SAY(&context->failure, S3_BAD_REQUEST,
                            "Insufficient information. Origin request header needed.");
@@ -88,8 +61,5 @@ enum s3_error op_preflight(struct io *io, struct context *context)
                       "Origin, request method / Access-Control-Request-Method or "
                       "Access-Control-Request-Headers are not whitelisted by the resource's CORS "
                       "spec.");
-    context->has_cors = true;
-    cross_origin_headers(context);
-    allow_headers(context, question.headers);
-    return context_respond_empty(io, context, 200);
+    return cross_origin_admit(io, context);
 }

@@ -13,7 +13,7 @@ shale_library(s3
             minio_action.c minio_condition.c minio_policy.c minio_resource.c statement.c
             policy_principal.c policy_resource.c post_policy.c post_request.c range.c request.c
             route.c session.c signer.c sigv4.c sse.c tagging.c uri.c web_claims.c web_token.c
-            refused_headers.c
+            refused_headers.c minio_content_type.c post_policy_minio.c
             website_config.c website_page.c website_route.c xml.c import_origin.c minio_request.c
     HEADERS s3/acl.h s3/admin_request.h s3/body.h s3/checksum.h s3/chunked.h s3/condition.h
             s3/cors.h s3/date.h s3/encoded_word.h s3/error.h s3/form.h s3/head.h
@@ -23,5 +23,6 @@ shale_library(s3
             s3/session.h s3/signer.h s3/sigv4.h s3/sse.h s3/tagging.h s3/uri.h s3/web_claims.h
             s3/web_token.h s3/policy_service.h s3/replication.h s3/website.h s3/xml.h
             s3/minio_policy.h s3/minio_request.h s3/policy_dialect.h s3/statement.h
+            s3/address.h
     USES PkgConfig::CJOSE PkgConfig::CRYPTO PkgConfig::JANSSON PkgConfig::XML2 PkgConfig::XXHASH
     EXPORTS base)

@@ -210,7 +210,7 @@ void cors_encode(struct bytes *out, const struct cors_field *fields, uint32_t fi
 
 bool cors_origin_pattern_valid(struct slice origin)
 {
-    if (slice_equal_text(origin, "*"))
+    if (slice_equal_text(origin, "*") || slice_equal_text(origin, "null"))
         return true;
     size_t colon = slice_find(origin, ':');
     struct slice host = slice_skip(origin, colon + 3);
@@ -221,7 +221,7 @@ bool cors_origin_pattern_valid(struct slice origin)
     }
     return colon > 0 && slice_starts_with(slice_skip(origin, colon), SLICE_LITERAL("://")) &&
            host.bytes > 0 && slice_find(host, '/') == host.bytes &&
-           origin.bytes <= CORS_ORIGIN_BYTES_MAX && !has_two_wildcards(origin);
+           origin.bytes <= CORS_ORIGIN_BYTES_MAX;
 }
 
 void cors_encode_open(struct bytes *out, const char *const *origins, uint32_t origin_count)
@@ -240,7 +240,8 @@ void cors_encode_open(struct bytes *out, const char *const *origins, uint32_t or
         /* Browsers honor the wildcard only in requests without cookies, so the names stay. */
         {CORS_EXPOSE_HEADER,
          "ETag, Location, Date, Accept-Ranges, Content-Range, Content-Encoding, "
-         "Content-Disposition, x-amz-version-id, x-amz-request-id, *"},
+         "Content-Disposition, Retry-After, Server, Connection, x-amz-bucket-region, "
+         "x-amz-version-id, x-amz-request-id, *"},
         {CORS_MAX_AGE, "600"},
     };
     uint32_t count = sizeof fixed / sizeof fixed[0];
@@ -283,16 +284,27 @@ static bool texts_equal(struct slice a, struct slice b, bool nocase)
     return nocase ? slice_equal_nocase(a, b) : slice_equal(a, b);
 }
 
-/* `pattern` has one '*' at most, which stands for any characters. */
+/* A '*' stands for any characters. */
 static bool matches(struct slice pattern, struct slice text, bool nocase)
 {
     struct slice before = slice_first(pattern, slice_find(pattern, '*'));
     if (before.bytes == pattern.bytes)
         return texts_equal(pattern, text, nocase);
-    struct slice after = slice_skip(pattern, before.bytes + 1);
-    return text.bytes >= before.bytes + after.bytes &&
-           texts_equal(before, slice_first(text, before.bytes), nocase) &&
-           texts_equal(after, slice_skip(text, text.bytes - after.bytes), nocase);
+    if (!texts_equal(before, slice_first(text, before.bytes), nocase))
+        return false;
+    text = slice_skip(text, before.bytes);
+    pattern = slice_skip(pattern, before.bytes + 1);
+    while (slice_find(pattern, '*') < pattern.bytes) { /* the first match leaves the most text */
+        struct slice between = slice_take_field(&pattern, '*');
+        while (!texts_equal(between, slice_first(text, between.bytes), nocase)) {
+            if (text.bytes == 0)
+                return false;
+            text = slice_skip(text, 1);
+        }
+        text = slice_skip(text, between.bytes);
+    }
+    return text.bytes >= pattern.bytes &&
+           texts_equal(pattern, slice_skip(text, text.bytes - pattern.bytes), nocase);
 }
 
 /* The first text of `kind` in the rule behind `rule` that matches. */

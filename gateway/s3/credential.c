@@ -495,6 +495,7 @@ static const char *const form_v2_fields[] = {"policy", "signature", "AWSAccessKe
 enum {
     FORM_V4_FIELDS = COUNT_OF(form_v4_fields),
     FORM_V2_FIELDS = COUNT_OF(form_v2_fields),
+    FORM_V4_FIELDS_OF_MINIO = 3, /* it needs neither the date nor the algorithm */
 };
 
 static enum s3_error require_fields(const struct s3_form *form, const char *const *names,
@@ -510,7 +511,7 @@ static enum s3_error parse_form_scope(struct s3_request *request, struct slice t
                                       struct s3_failure *failure)
 {
     enum s3_error error = parse_scope(request, &form_wording, text, failure);
-    if (error == S3_OK && !day_matches(request))
+    if (error == S3_OK && !s3_form_is_minios(request->form) && !day_matches(request))
         error = S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
                             "Invalid credential date. Date is not the same as X-Amz-Date.");
     if (error == S3_OK)
@@ -525,14 +526,16 @@ static enum s3_error parse_v4_form(struct s3_request *request, const struct s3_f
 {
     struct slice algorithm = s3_form_field(form, "x-amz-algorithm");
     struct claim *claim = &request->claim;
-    TRY(require_fields(form, form_v4_fields, FORM_V4_FIELDS, failure));
+    bool is_minios = s3_form_is_minios(form);
+    TRY(require_fields(form, form_v4_fields, is_minios ? FORM_V4_FIELDS_OF_MINIO : FORM_V4_FIELDS,
+                       failure));
     request->credential.kind = S3_AUTH_V4_FORM;
-    if (!slice_equal_text(algorithm, "AWS4-HMAC-SHA256"))
+    if (algorithm.data != NULL && !slice_equal_text(algorithm, "AWS4-HMAC-SHA256"))
         return s3_fail_argument(failure, "X-Amz-Algorithm", algorithm,
                                 "Only AWS4-HMAC-SHA256 is supported");
     claim->date = s3_form_field(form, "x-amz-date");
     claim->signature = s3_form_field(form, "x-amz-signature");
-    if (!s3_date_parse_basic(claim->date, &claim->time_ms))
+    if (!s3_date_parse_basic(claim->date, &claim->time_ms) && !is_minios)
         return s3_fail_argument(failure, "X-Amz-Date", claim->date,
                                 "X-Amz-Date must be formated via ISO8601 Long format");
     return parse_form_scope(request, s3_form_field(form, "x-amz-credential"), failure);
@@ -547,7 +550,13 @@ static enum s3_error parse_v2_form(struct s3_request *request, const struct s3_f
     if (access_key.bytes == 0 || access_key.bytes > S3_ACCESS_KEY_BYTES_MAX)
         return S3_FAIL(S3_INVALID_ACCESS_KEY_ID, "access key bytes=%zu", access_key.bytes);
     request->credential.access_key = access_key;
-    request->claim.signature = s3_form_field(form, "signature");
+    struct slice signature = s3_form_field(form, "signature");
+    /* MinIO's decoder skips the line end that Ruby's and Perl's encoders add. */
+    if (s3_form_is_minios(form)) {
+        signature = slice_first(signature, slice_find(signature, '\n'));
+        signature = slice_first(signature, slice_find(signature, '\r'));
+    }
+    request->claim.signature = signature;
     return S3_OK;
 }
 
@@ -559,6 +568,11 @@ enum s3_error credential_parse_form(struct s3_request *request, const struct s3_
     bool v4 = !v2 && s3_form_field(form, "policy").data != NULL;
     for (uint32_t i = 1; i < FORM_V4_FIELDS; i++)
         v4 = v4 || s3_form_field(form, form_v4_fields[i]).data != NULL;
+    /* In MinIO the field `signature` decides. The other version's fields still need conditions. */
+    if (v2 && v4 && s3_form_is_minios(form)) {
+        v2 = s3_form_field(form, "signature").data != NULL;
+        v4 = !v2;
+    }
     if (request->credential.kind != S3_AUTH_ANONYMOUS || (v2 && v4))
         return s3_fail_argument(failure, "x-amz-algorithm", s3_form_field(form, "x-amz-algorithm"),
                                 "Only one auth mechanism allowed");

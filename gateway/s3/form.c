@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "s3/minio_request.h"
 #include <assert.h>
 
 /* PREAMBLE -> DELIMITER -> PADDING -> LINE_FEED -> HEADERS -> FIELD -> DELIMITER ...
@@ -32,6 +33,7 @@ struct s3_form {
     enum state state;
     enum s3_error error; /* of STATE_FAILED */
     bool has_file;
+    bool is_minios;
     char delimiter[4 + S3_FORM_BOUNDARY_BYTES_MAX]; /* CRLF, two dashes, boundary */
     uint32_t delimiter_bytes;
     uint32_t matched;       /* bytes of the delimiter that the input ended with */
@@ -40,6 +42,7 @@ struct s3_form {
     size_t line_start;      /* in `text`: of the header line, or the value, being read */
     struct slice part_name; /* of the part whose headers were read, as sent; data NULL: none yet */
     struct slice file_name;
+    struct bytes extended_name; /* decoded; `file_name` can point into it */
     struct field fields[S3_FORM_FIELDS_MAX];
     uint32_t field_count;
     struct bytes expanded;
@@ -152,6 +155,7 @@ enum s3_error s3_form_new(struct slice content_type, struct s3_failure *failure,
     form->text.max = S3_FORM_BYTES_MAX;
     bytes_reserve(&form->text, S3_FORM_BYTES_MAX); /* all at once: slices point into it */
     form->expanded.max = S3_FORM_EXPANDED_BYTES_MAX;
+    form->extended_name.max = S3_FORM_BYTES_MAX;
     *out_form = form;
     return S3_OK;
 }
@@ -162,7 +166,19 @@ void s3_form_free(struct s3_form *form)
         return;
     bytes_deinit(&form->text);
     bytes_deinit(&form->expanded);
+    bytes_deinit(&form->extended_name);
     mem_free(form);
+}
+
+void s3_form_read_as_minio(struct s3_form *form)
+{
+    assert(form->counted_bytes == 0);
+    form->is_minios = true;
+}
+
+bool s3_form_is_minios(const struct s3_form *form)
+{
+    return form->is_minios;
 }
 
 uint32_t s3_form_close_bytes(const struct s3_form *form)
@@ -189,7 +205,8 @@ static struct slice text_since(const struct s3_form *form, size_t start)
 
 /* Undo the escapes that clients put into a quoted name, in place: a backslash protects a quote and
  * itself (curl, Go), %22 %0D %0A stand for the three bytes that a name cannot hold (HTML,
- * "Multipart form data"). Any other backslash is one: old browsers send whole paths of Windows. */
+ * "Multipart form data"). Any other backslash is one: old browsers send whole paths of Windows.
+ * MinIO knows only the escapes with a backslash. */
 static struct slice unquote(struct s3_form *form, struct slice raw)
 {
     static const struct {
@@ -203,7 +220,7 @@ static struct slice unquote(struct s3_form *form, struct slice raw)
         uint8_t byte = rest.data[0];
         for (size_t i = 0; i < sizeof escapes / sizeof escapes[0]; i++) {
             struct slice escape = slice_of_text(escapes[i].text);
-            if (slice_starts_with(rest, escape)) {
+            if (slice_starts_with(rest, escape) && !(form->is_minios && escape.data[0] == '%')) {
                 taken = escape.bytes;
                 byte = (uint8_t)escapes[i].byte;
                 break;
@@ -215,14 +232,26 @@ static struct slice unquote(struct s3_form *form, struct slice raw)
     return slice_of(start, bytes);
 }
 
-/* S3 uses what follows the last slash or backslash of the path that a client may send. */
-static struct slice base_name(struct slice path)
+/* S3 uses what follows the last slash or backslash of the path that a client may send. MinIO keeps
+ * backslashes. */
+static struct slice base_name(const struct s3_form *form, struct slice path)
 {
     for (size_t i = path.bytes; i > 0; i--) {
-        if (path.data[i - 1] == '/' || path.data[i - 1] == '\\')
+        if (path.data[i - 1] == '/' || (path.data[i - 1] == '\\' && !form->is_minios))
             return slice_skip(path, i);
     }
     return path;
+}
+
+/* filename*=UTF-8'LANGUAGE'TEXT (RFC 8187), which .NET sends and MinIO prefers to `filename`. */
+static void take_extended_name(struct s3_form *form, struct slice value)
+{
+    struct slice charset = slice_take_field(&value, '\'');
+    (void)slice_take_field(&value, '\''); /* the language */
+    bytes_clear(&form->extended_name);
+    if (slice_equal_nocase(charset, SLICE_LITERAL("utf-8")) && value.bytes > 0 &&
+        s3_uri_decode(&form->extended_name, value, false) == S3_OK)
+        form->file_name = base_name(form, bytes_slice(&form->extended_name));
 }
 
 static enum s3_error take_disposition(struct s3_form *form, struct slice value,
@@ -232,6 +261,7 @@ static enum s3_error take_disposition(struct s3_form *form, struct slice value,
     struct slice rest = slice_skip(value, type.bytes);
     struct slice name;
     struct slice raw;
+    struct slice extended = {0};
     bool quoted;
     if (!slice_equal_nocase(slice_trim(type), SLICE_LITERAL("form-data")) ||
         form->part_name.data != NULL)
@@ -241,21 +271,29 @@ static enum s3_error take_disposition(struct s3_form *form, struct slice value,
         if (slice_equal_nocase(name, SLICE_LITERAL("name")))
             form->part_name = plain;
         if (slice_equal_nocase(name, SLICE_LITERAL("filename")) && !form->has_file)
-            form->file_name = base_name(plain);
+            form->file_name = base_name(form, plain);
+        if (slice_equal_nocase(name, SLICE_LITERAL("filename*")))
+            extended = plain;
     }
-    if (slice_trim(rest).bytes > 0 || form->part_name.bytes == 0)
+    rest = slice_trim(rest);
+    bool is_complete = rest.bytes == 0 || (form->is_minios && slice_equal_text(rest, ";"));
+    if (!is_complete || form->part_name.bytes == 0)
         return broken(failure, "disposition without a name");
+    if (form->is_minios && extended.bytes > 0 && !form->has_file)
+        take_extended_name(form, extended);
     return S3_OK;
 }
 
 /* Replace `${filename}`, in the name of a key above all; S3 expands "all variables within the form"
- * before it looks at the policy. What the signature covers stays as it is. */
-static void expand_field(struct bytes *out, const struct field *field, struct slice file_name)
+ * before it looks at the policy. What the signature covers stays as it is. MinIO expands only
+ * the key. */
+static void expand_field(struct s3_form *form, const struct field *field)
 {
     static const char *const kept[] = {"policy", "signature", "x-amz-signature", "awsaccesskeyid",
                                        "x-amz-credential"};
     const struct slice variable = SLICE_LITERAL("${filename}");
-    bool expands = true;
+    struct bytes *out = &form->expanded;
+    bool expands = !form->is_minios || slice_equal_text(field->name, "key");
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++)
         expands = expands && !slice_equal_text(field->name, kept[i]);
     for (struct slice rest = field->value; rest.bytes > 0;) {
@@ -263,7 +301,7 @@ static void expand_field(struct bytes *out, const struct field *field, struct sl
         bytes_append(out, plain);
         rest = slice_skip(rest, plain.bytes);
         bool found = slice_starts_with(rest, variable);
-        bytes_append(out, found ? file_name : slice_first(rest, 1));
+        bytes_append(out, found ? form->file_name : slice_first(rest, 1));
         rest = slice_skip(rest, found ? variable.bytes : 1);
     }
 }
@@ -274,7 +312,7 @@ static enum s3_error expand(struct s3_form *form)
     bytes_append_byte(&form->expanded, '\0'); /* so that an empty value is not at NULL */
     for (uint32_t i = 0; i < form->field_count; i++) {
         starts[i] = form->expanded.bytes;
-        expand_field(&form->expanded, &form->fields[i], form->file_name);
+        expand_field(form, &form->fields[i]);
     }
     if (form->expanded.overflow)
         return S3_FAIL(S3_MAX_POST_PRE_DATA_LENGTH_EXCEEDED, "expanded form too large");

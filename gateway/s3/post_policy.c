@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "post_policy_minio.h"
 #include "s3/date.h"
 #include "s3/json_text.h"
 #include <assert.h>
@@ -14,6 +15,7 @@ struct s3_post_policy {
     uint64_t expiration_ms;
     uint64_t bytes_min;
     uint64_t bytes_max;
+    bool is_minios;
 };
 
 /* A condition on a field. */
@@ -193,12 +195,17 @@ static enum s3_error read_document(struct s3_post_policy *policy, struct s3_fail
     return check_conditions(policy, failure);
 }
 
-enum s3_error s3_post_policy_new(struct slice base64, struct s3_failure *failure,
+enum s3_error s3_post_policy_new(struct slice base64, bool is_minios, struct s3_failure *failure,
                                  struct s3_post_policy **out_policy)
 {
     AUTO(s3_post_policy) policy = mem_new(struct s3_post_policy);
+    AUTO_VALUE(bytes) joined = {.max = base64.bytes + 1};
     policy->bytes_max = UINT64_MAX;
-    TRY(load(base64, failure, &policy->document));
+    policy->is_minios = is_minios;
+    TRY(load(is_minios ? post_policy_join_lines(base64, &joined) : base64, failure,
+             &policy->document));
+    if (is_minios)
+        post_policy_respell(policy->document);
     TRY(read_document(policy, failure));
     *out_policy = TAKE(policy);
     return S3_OK;
@@ -247,12 +254,15 @@ static struct slice find_value(const struct s3_form *form, struct slice bucket,
     return slice_of(NULL, 0);
 }
 
-/* A Content-Type with commas is a list to starts-with, each member of which must begin so. */
-static bool all_start_with(struct slice list, struct slice prefix)
+/* A Content-Type with commas is a list to starts-with, each member of which must begin so.
+ * Browsers take the last type of a list, but skip a member without a slash (Fetch standard,
+ * "extract a MIME type"), as in "video/webm;codecs=vp8,opus", which MinIO accepts. */
+static bool all_start_with(struct slice list, struct slice prefix, bool is_minios)
 {
-    for (;;) {
+    for (bool is_first = true;; is_first = false) {
         struct slice item = slice_first(list, slice_find(list, ','));
-        if (!slice_starts_with(slice_trim(item), prefix))
+        bool is_skipped = is_minios && !is_first && slice_find(item, '/') == item.bytes;
+        if (!is_skipped && !slice_starts_with(slice_trim(item), prefix))
             return false;
         if (item.bytes == list.bytes)
             return true;
@@ -260,15 +270,15 @@ static bool all_start_with(struct slice list, struct slice prefix)
     }
 }
 
-static bool is_met(const struct condition *condition, struct slice value)
+static bool is_met(const struct condition *condition, struct slice value, bool is_minios)
 {
     if (value.data == NULL)
-        return false;
+        return is_minios && condition->has_name && condition->value.bytes == 0;
     if (!condition->is_prefix)
         return slice_equal(value, condition->value);
     if (names_field(condition, SLICE_LITERAL("content-type")) &&
         slice_find(value, ',') < value.bytes)
-        return all_start_with(value, condition->value);
+        return all_start_with(value, condition->value, is_minios);
     return slice_starts_with(value, condition->value);
 }
 
@@ -322,7 +332,7 @@ enum s3_error s3_post_policy_check(const struct s3_post_policy *policy, const st
         json_t *json = json_array_get(policy->conditions, i);
         struct condition condition;
         if (condition_of(json, &condition) &&
-            !is_met(&condition, find_value(form, bucket, &condition)))
+            !is_met(&condition, find_value(form, bucket, &condition), policy->is_minios))
             return not_met(json, &condition, failure);
     }
     for (uint32_t i = 0; i < s3_form_field_count(form); i++) {
@@ -332,6 +342,20 @@ enum s3_error s3_post_policy_check(const struct s3_post_policy *policy, const st
         TRY(check_covered(policy, name, failure));
     }
     return check_covered(policy, SLICE_LITERAL("bucket"), failure);
+}
+
+bool s3_post_policy_trusts_extension(const struct s3_post_policy *policy)
+{
+    for (size_t i = 0; i < json_array_size(policy->conditions); i++) {
+        struct condition condition;
+        if (!condition_of(json_array_get(policy->conditions, i), &condition))
+            continue;
+        if (condition.is_prefix ? names_field(&condition, SLICE_LITERAL("content-type")) &&
+                                      condition.value.bytes == 0
+                                : names_field(&condition, SLICE_LITERAL("key")))
+            return true;
+    }
+    return false;
 }
 
 void s3_post_policy_range(const struct s3_post_policy *policy, uint64_t *out_min, uint64_t *out_max)

@@ -4,9 +4,11 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "parsed.h"
+#include "s3/address.h"
 #include "s3/admin_request.h"
 #include "s3/name.h"
 #include <assert.h>
+#include <ctype.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 
@@ -298,6 +300,24 @@ static enum s3_error parse_address(struct s3_request *request)
         !s3_bucket_is_alias(request->bucket))
         return S3_FAIL(S3_INVALID_BUCKET_NAME, "bucket name bytes=%zu", request->bucket.bytes);
     return request->key.bytes == 0 ? S3_OK : s3_key_check(request->key);
+}
+
+bool s3_address_bucket(const struct s3_head *head, const struct s3_config *config,
+                       struct bytes *out)
+{
+    const struct s3_header *host = s3_head_find(head, "host");
+    struct slice name =
+        host != NULL ? s3_config_bucket_of_host(config, host->value) : (struct slice){0};
+    if (name.bytes > 0) {
+        for (size_t i = 0; i < name.bytes; i++)
+            bytes_append_byte(out, (uint8_t)tolower(name.data[i]));
+        return !out->overflow;
+    }
+    if (origin_form(head, &name) != S3_OK)
+        return false;
+    name = slice_skip(slice_first(name, slice_find(name, '?')), 1);
+    return s3_uri_decode(out, slice_first(name, slice_find(name, '/')), false) == S3_OK &&
+           !out->overflow;
 }
 
 static enum s3_error parse(struct s3_request *request, struct s3_failure *failure)

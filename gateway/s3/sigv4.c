@@ -382,6 +382,15 @@ static enum s3_error check_version(const struct s3_request *request, struct s3_f
     return S3_OK;
 }
 
+/* In MinIO only its policy ends a form. A date that is missing or in the future counts as very old,
+ * so that it cannot evade a limit on s3:signatureAge. */
+static void accept_any_date(struct s3_request *request, uint64_t now_ms)
+{
+    struct claim *claim = &request->claim;
+    if (claim->time_ms == 0 || claim->time_ms > now_ms + S3_SKEW_MS_MAX)
+        claim->time_ms = 1;
+}
+
 void s3_auth_ignore_age(struct s3_request *request)
 {
     assert(!request->is_verified);
@@ -401,7 +410,9 @@ enum s3_error s3_auth_verify(struct s3_request *request, struct slice secret,
     if (!known)
         secret = slice_of_text(dummy_secret);
     TRY(check_version(request, failure));
-    if (!request->ignores_age)
+    if (request->credential.kind == S3_AUTH_V4_FORM && s3_form_is_minios(request->form))
+        accept_any_date(request, now_ms);
+    else if (!request->ignores_age)
         TRY(check_time(request, now_ms, failure));
     if (request->form != NULL)
         TRY(verify_form(request, secret, known, cache, failure));

@@ -5,6 +5,7 @@
  * the body. */
 #include "base/bytes.h"
 #include "s3/form.h"
+#include "s3/minio_request.h"
 #include "s3/post_policy.h"
 #include <assert.h>
 
@@ -53,7 +54,8 @@ static void judge(const struct s3_form *form)
     AUTO(s3_post_policy) policy = NULL;
     uint64_t min = 0;
     uint64_t max = 0;
-    if (s3_post_policy_new(s3_form_field(form, "policy"), NULL, &policy) != S3_OK)
+    if (s3_post_policy_new(s3_form_field(form, "policy"), s3_form_is_minios(form), NULL, &policy) !=
+        S3_OK)
         return;
     s3_post_policy_range(policy, &min, &max);
     enum s3_error error = s3_post_policy_check(policy, form, SLICE_LITERAL("bucket"), 0, NULL);
@@ -82,11 +84,13 @@ static enum s3_error feed(struct s3_form *form, struct slice body, uint8_t seed,
     return s3_form_finish(form, NULL);
 }
 
-static struct result parse(struct slice type, struct slice body, uint8_t seed)
+static struct result parse(struct slice type, struct slice body, bool is_minios, uint8_t seed)
 {
     struct result result = {.fields = {.max = OUT_BYTES_MAX}, .content = {.max = OUT_BYTES_MAX}};
     AUTO(s3_form) form = NULL;
     result.error = s3_form_new(type, NULL, &form);
+    if (result.error == S3_OK && is_minios)
+        s3_form_read_as_minio(form);
     if (result.error == S3_OK)
         result.error = feed(form, body, seed, &result);
     return result;
@@ -101,9 +105,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     struct slice body = slice_skip(rest, type.bytes);
     if (type.bytes == 0)
         type = SLICE_LITERAL("multipart/form-data; boundary=b");
-    AUTO_VALUE(result) whole = parse(type, body, 0);
-    AUTO_VALUE(result) pieces = parse(type, body, data[0]);
-    AUTO_VALUE(result) single = parse(type, body, 67);
+    bool is_minios = data[0] >= 128;
+    AUTO_VALUE(result) whole = parse(type, body, is_minios, 0);
+    AUTO_VALUE(result) pieces = parse(type, body, is_minios, data[0]);
+    AUTO_VALUE(result) single = parse(type, body, is_minios, 67);
     assert(whole.error == pieces.error);
     assert(whole.error == single.error);
     assert(slice_equal(bytes_slice(&whole.fields), bytes_slice(&pieces.fields)));

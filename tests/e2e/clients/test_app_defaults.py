@@ -285,7 +285,7 @@ def test_cors_origin_applies_where_a_bucket_has_no_rules(lenient):
 @pytest.mark.parametrize(
     "flag, value",
     [("--default-ownership", "public")]
-    + [("--cors-origin", origin) for origin in ("app.example.org", f"{APP}/", "https://*.*.org", "https://App.org")],
+    + [("--cors-origin", origin) for origin in ("app.example.org", f"{APP}/", "*.example.org", "https://App.org")],
 )
 def test_a_value_that_could_never_match_is_refused(new_server, flag, value):
     with pytest.raises(NotStarted, match=flag):

@@ -39,6 +39,9 @@ struct http_options {
                             all reactors */
     http_handler_fn *handler;
     void *context;
+    /* Can add headers to the error for a head that is refused, but must not respond; or NULL. */
+    http_handler_fn *before_refusal;
+    void *refusal_context;
     struct metrics *metrics;
     const char *name;                    /* "s3" or "admin", for metrics and logs */
     uint32_t connections_max;            /* per reactor, 0 = 10000; more wait in the backlog */

@@ -32,8 +32,21 @@ bool s3_respell_key(enum slash_rule rule, struct slice key, struct bytes *out);
 /* Set after the signature is verified and before the request is authorized, so that policies and
  * handlers see the same request (I405). */
 struct s3_minio_meaning {
-    struct bytes key;       /* replaces that of the request, unless it is empty */
-    uint64_t version_stamp; /* that a versionId of MinIO stands for; 0: none */
-    bool ignores_acl;       /* the ACL headers grant nothing */
+    struct bytes key;         /* replaces that of the request, unless it is empty */
+    uint64_t version_stamp;   /* that a versionId of MinIO stands for; 0: none */
+    bool ignores_acl;         /* the ACL headers grant nothing */
+    const char *content_type; /* of a new object whose request names none; static, or NULL */
 };
 struct s3_minio_meaning *s3_request_minio_meaning(struct s3_request *request);
+
+/* Read the form and its signature as MinIO does (docs/reference/s3-compatibility.md). Call it
+ * before s3_form_next. */
+void s3_form_read_as_minio(struct s3_form *form);
+bool s3_form_is_minios(const struct s3_form *form);
+
+/* The type that MinIO gives an object by the extension of its key, or S3_MINIO_UNKNOWN_TYPE;
+ * static. */
+const char *s3_minio_content_type(struct slice key);
+#define S3_MINIO_UNKNOWN_TYPE "application/octet-stream"
+/* Whether a browser runs the scripts in a document of that type. */
+bool s3_content_type_is_active(const char *type);

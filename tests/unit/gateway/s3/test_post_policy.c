@@ -50,7 +50,7 @@ static enum s3_error read_policy(const char *json, struct s3_failure *failure,
 {
     AUTO_VALUE(bytes) base64 = {.max = 1 << 16};
     text_base64(&base64, slice_of_text(json));
-    return s3_post_policy_new(bytes_slice(&base64), failure, out_policy);
+    return s3_post_policy_new(bytes_slice(&base64), false, failure, out_policy);
 }
 
 static void check_message(const char *name, const struct s3_failure *failure, enum s3_error error,
@@ -142,7 +142,7 @@ static void a_policy_is_base64(void **state)
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         AUTO_VALUE(s3_failure) failure = {0};
         AUTO(s3_post_policy) policy = NULL;
-        enum s3_error error = s3_post_policy_new(slice_of_text(texts[i]), &failure, &policy);
+        enum s3_error error = s3_post_policy_new(slice_of_text(texts[i]), false, &failure, &policy);
         assert_int_equal(error, S3_INVALID_POLICY_DOCUMENT);
         check_message(texts[i], &failure, error, P "invalid Base64 encoding.");
     }
@@ -367,7 +367,8 @@ static void the_example_of_aws_is_accepted_and_becomes_the_request(void **state)
     AUTO(s3_post_policy) policy = NULL;
     assert_int_equal(post(&posted, example, SECRET, NOW), S3_OK);
     const struct s3_form *form = s3_request_form(posted.request);
-    assert_int_equal(s3_post_policy_new(s3_form_field(form, "policy"), NULL, &policy), S3_OK);
+    assert_int_equal(s3_post_policy_new(s3_form_field(form, "policy"), false, NULL, &policy),
+                     S3_OK);
     assert_int_equal(
         s3_post_policy_check(policy, form, s3_request_bucket(posted.request), at(NOW), NULL),
         S3_OK);

@@ -36,7 +36,7 @@ PLAIN = {
     "docs/zeros at the end": content(3, 700_000) + bytes(16 << 10),
     **{f"packed/{number:02}": content(10 + number, 16_000) for number in range(20)},
 }
-SECRET = {"secret/inline": b"hidden", "secret/packed": content(4, 9000), "secret/block": content(5, 200_000)}
+SECRET = {"secret/inline": b"hidden", "secret/packed": content(4, 8000), "secret/block": content(5, 200_000)}
 PARTS = [content(6, 5 * MIB), content(7, 30_000)]
 OBJECTS = PLAIN | SECRET | {"parts": b"".join(PARTS)}
 AWKWARD_KEYS = [

@@ -42,7 +42,7 @@ static void tell(struct io *io, struct context *context, const struct request_ou
     const struct exchange *exchange = context->exchange;
     const struct s3_header *agent = s3_head_find(&exchange->head, "User-Agent");
     /* The key inside a bearer token is random, and nothing would tie it to a user. */
-    bool shows_parent = context->protocol != NULL && context->account[0] != '\0';
+    bool shows_parent = context->protocol != NULL && context->long_term_key[0] != '\0';
     struct gateway_request told = {
         .id = exchange->request_id,
         .protocol = context->protocol,
@@ -52,11 +52,11 @@ static void tell(struct io *io, struct context *context, const struct request_ou
         .source_key = bytes_slice(&context->source_key),
         .source = exchange->peer,
         .agent = agent == NULL ? slice_of(NULL, 0) : agent->value,
-        .access_key = shows_parent ? context->account : context->access_key,
+        .access_key = shows_parent ? context->long_term_key : context->access_key,
         .head = &exchange->head,
         .user = user_of(context),
         .is_authenticated = context->is_site || caller_is_known(context),
-        .parent_key = context->session.kind != SESSION_NONE ? context->account : NULL,
+        .parent_key = context->session.kind != SESSION_NONE ? context->long_term_key : NULL,
         .session = context->session.name,
         .subject = context->session.subject,
         .changes = context->changes,

@@ -112,7 +112,7 @@ static bool is_parent(const struct key_record *key, const struct context *contex
 static enum s3_error check_parent(struct io *io, struct context *context)
 {
     const struct key_record *parent = NULL;
-    struct slice access_key = slice_of_text(context->account);
+    struct slice access_key = slice_of_text(context->long_term_key);
     if (access_key.bytes == 0)
         return S3_OK;
     TRY(key_record_find(io, context, access_key, &parent));
@@ -133,7 +133,7 @@ static enum s3_error identify_session(struct io *io, struct context *context,
     const struct session_record *session = NULL;
     TRY(session_record_find(io, context, credential, &session));
     memcpy(context->access_key, session->access_key, sizeof context->access_key);
-    memcpy(context->account, session->parent, sizeof context->account);
+    memcpy(context->long_term_key, session->parent, sizeof context->long_term_key);
     memcpy(context->user, session->user, sizeof context->user);
     context->key_id = session->parent_id;
     context->user_id = session->user_id;
@@ -184,7 +184,7 @@ enum s3_error access_resume(struct io *io, struct context *context)
     if (context->is_site)
         return check_site_key(io, context);
     bool is_session = context->session.kind != SESSION_NONE;
-    assert(is_session || context->account[0] != '\0'); /* no proof matches an unknown key */
+    assert(is_session || context->long_term_key[0] != '\0'); /* no proof matches an unknown key */
     if (is_session)
         TRY(check_revocations(io, context));
     TRY(check_parent(io, context));
@@ -208,7 +208,7 @@ static enum s3_error load_caller(struct io *io, struct context *context,
         return access_resume(io, context);
     TRY(apply_key_limits(io, context, key));
     context->is_root = key->is_root;
-    memcpy(context->account, context->access_key, sizeof context->account);
+    memcpy(context->long_term_key, context->access_key, sizeof context->long_term_key);
     return context->user[0] == '\0' ? S3_OK : permissions_find(io, context);
 }
 
@@ -237,7 +237,7 @@ enum s3_error access_authenticate_or_site(struct io *io, struct context *context
     TRY(s3_auth_verify(context->request, slice_of_text(key.secret_key), NULL, io_wall_ms(io),
                        &context->failure));
     copy_word(context->access_key, sizeof context->access_key, credential->access_key);
-    memcpy(context->account, context->access_key, sizeof context->account);
+    memcpy(context->long_term_key, context->access_key, sizeof context->long_term_key);
     context->key_id = id;
     context->is_site = true;
     return S3_OK;
@@ -315,7 +315,7 @@ enum s3_error access_check_proof(struct io *io, struct context *context, struct 
     enum s3_error error = verify(io, context, copy, argument);
     OPENSSL_secure_clear_free(copy, sizeof *copy);
     TRY(error);
-    memcpy(context->account, context->access_key, sizeof context->account);
+    memcpy(context->long_term_key, context->access_key, sizeof context->long_term_key);
     return access_resume(io, context);
 }
 

@@ -12,7 +12,7 @@ bool caller_has_role(const struct context *context)
 {
     enum session_kind kind = context->session.kind;
     return kind == SESSION_ROLE || kind == SESSION_WEB_IDENTITY ||
-           (kind == SESSION_UNSPECIFIED && context->account[0] == '\0');
+           (kind == SESSION_UNSPECIFIED && context->long_term_key[0] == '\0');
 }
 
 struct slice caller_role_of_user(struct slice user)
@@ -42,8 +42,8 @@ void caller_append_id(const struct context *context, struct bytes *out)
         bytes_append_format(out, "%.*s:%s", SLICE_PRINT(caller_role(context)),
                             context->session.name);
     else
-        bytes_append_text(out,
-                          context->account[0] != '\0' ? context->account : context->access_key);
+        bytes_append_text(out, context->long_term_key[0] != '\0' ? context->long_term_key
+                                                                 : context->access_key);
 }
 
 void caller_append_user_arn(const struct context *context, struct bytes *out)

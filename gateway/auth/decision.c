@@ -86,7 +86,7 @@ struct s3_policy_question decision_question(struct policy_values *values, const 
         .bucket = slice_of_text(values->bucket->name),
         .key = values->details->key,
         .user = slice_of_text(context->user),
-        .access_key = slice_of_text(context->account),
+        .access_key = slice_of_text(context->long_term_key),
         .is_root = context->is_root,
         .role = caller_role(context),
         .session_name = slice_of_text(context->session.name),

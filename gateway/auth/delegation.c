@@ -70,7 +70,7 @@ static enum err describe_session(struct io *io, const struct context *context, j
 static enum err load_caller(struct io *io, struct delegation *delegation, bool is_temporary)
 {
     const struct context *context = &delegation->principal->context;
-    const char *access_key = context->account[0] != '\0' ? context->account : NULL;
+    const char *access_key = context->long_term_key[0] != '\0' ? context->long_term_key : NULL;
     delegation->maker = json_pack("{s:s, s:I, s:s*, s:I}", "user", context->user, "user_id",
                                   (json_int_t)context->user_id, "access_key", access_key, "id",
                                   (json_int_t)context->key_id);
@@ -93,7 +93,7 @@ static enum s3_error is_delegated(struct io *io, const struct delegation *delega
     json_auto_t *password = NULL;
     *out_is = is_limited(delegation) || json_array_size(delegation->lineage) > 1 ||
               is_external_user_name(slice_of_text(context->user));
-    if (*out_is || context->is_root || strcmp(context->account, context->user) == 0)
+    if (*out_is || context->is_root || strcmp(context->long_term_key, context->user) == 0)
         return S3_OK;
     TRY(find_lineage(io, meta_of(delegation), slice_of_text(context->user), &password));
     /* Service accounts of earlier releases are not marked. */

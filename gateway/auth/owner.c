@@ -8,7 +8,7 @@
 static_assert(sizeof(struct owner) == sizeof(((struct bucket *)NULL)->owner));
 static_assert(OWNER_ID_BYTES_MAX == 2 * DIGEST_SHA256_BYTES);
 
-struct owner owner_of_account(const struct gateway *gateway, struct slice key)
+struct owner owner_of_key(const struct gateway *gateway, struct slice key)
 {
     struct owner owner = {0};
     if (key.bytes <= OWNER_ID_BYTES_MAX) {
@@ -23,9 +23,9 @@ struct owner owner_of_account(const struct gateway *gateway, struct slice key)
 
 struct owner owner_of_request(const struct context *context)
 {
-    const char *account =
-        context->permissions != NULL ? permissions_account(context->permissions) : context->account;
-    return owner_of_account(context->gateway, slice_of_text(account));
+    const char *key = context->permissions != NULL ? permissions_root_key(context->permissions)
+                                                   : context->long_term_key;
+    return owner_of_key(context->gateway, slice_of_text(key));
 }
 
 bool owner_has(const struct context *context, const struct bucket *bucket)

@@ -11,7 +11,7 @@ struct owner {
 };
 
 /* The access key, or the SHA-256 of one that is longer than an id. */
-struct owner owner_of_account(const struct gateway *gateway, struct slice key);
+struct owner owner_of_key(const struct gateway *gateway, struct slice key);
 /* The one who signed the request. */
 struct owner owner_of_request(const struct context *context);
 /* Whether the bucket belongs to the account of the one who signed, whichever key root had when it

@@ -34,7 +34,7 @@ struct permissions {
     uint64_t user_id, incarnation;
     struct rate_limits limits;
     json_t *claims, *subjects;
-    char account[sizeof(((struct identity *)NULL)->access_key)];
+    char root_key[sizeof(((struct identity *)NULL)->access_key)];
     enum cluster_dialect dialect;
     bool is_of_directory_key; /* so it ends unless the directory confirms the account in time */
     uint32_t policy_count;
@@ -116,9 +116,9 @@ bool permissions_depend_on_clock(const struct permissions *permissions)
            (permissions->is_of_directory_key || permissions_depend_on_clock(permissions->former));
 }
 
-const char *permissions_account(const struct permissions *permissions)
+const char *permissions_root_key(const struct permissions *permissions)
 {
-    return permissions->account;
+    return permissions->root_key;
 }
 
 uint64_t permissions_user_id(const struct permissions *permissions)
@@ -295,7 +295,7 @@ static enum err load(struct access_view *view, const json_t *user, struct permis
 {
     struct identity root;
     TRY(meta_identity_root(view->io, view->meta, &root));
-    memcpy(permissions->account, root.access_key, sizeof permissions->account);
+    memcpy(permissions->root_key, root.access_key, sizeof permissions->root_key);
     explicit_bzero(&root, sizeof root);
     TRY(access_view_dialect(view, &permissions->dialect));
     TRY(add_policies(view, user, NULL, permissions));

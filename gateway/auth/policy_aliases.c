@@ -244,8 +244,8 @@ static void add_identities(const struct context *context, enum s3_key_source sou
             add(out, SLICE_LITERAL("anonymous"));
     } else if (source == S3_KEY_USER_ID) {
         add(out, slice_of_text(context->access_key));
-        if (context->account[0] != '\0')
-            add(out, slice_of_text(context->account));
+        if (context->long_term_key[0] != '\0')
+            add(out, slice_of_text(context->long_term_key));
         if (role.bytes > 0 && context->session.name[0] == '\0') { /* matches ROLE:* */
             bytes_append(out, role);
             add(out, SLICE_LITERAL(":"));

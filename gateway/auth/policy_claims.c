@@ -62,8 +62,8 @@ struct slice policy_claim_value(const struct context *context, struct slice name
         return slice_of(NULL, 0);
     /* In MinIO, root's name is its access key, also for its service accounts. */
     if (strcmp(context->user, ROOT_SERVICE_ACCOUNTS_USER) == 0)
-        return slice_of_text(permissions_account(context->permissions));
-    return slice_of_text(context->is_root ? context->account : context->user);
+        return slice_of_text(permissions_root_key(context->permissions));
+    return slice_of_text(context->is_root ? context->long_term_key : context->user);
 }
 
 struct slice policy_claim_alias(const struct context *context, struct slice name, uint32_t index)

@@ -75,7 +75,7 @@ enum s3_error principal_find_secret(struct io *io, struct principal *principal,
 const char *principal_access_key(const struct principal *principal)
 {
     const struct context *context = &principal->context;
-    return context->account[0] != '\0' ? context->account : context->access_key;
+    return context->long_term_key[0] != '\0' ? context->long_term_key : context->access_key;
 }
 
 bool principal_is_session(const struct principal *principal)

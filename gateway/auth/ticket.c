@@ -65,7 +65,7 @@ static void encode_caller(struct bytes *out, const struct context *context)
 {
     const struct context_session *session = &context->session;
     encode_slice(out, slice_of_text(context->access_key));
-    encode_slice(out, slice_of_text(context->account));
+    encode_slice(out, slice_of_text(context->long_term_key));
     encode_slice(out, slice_of_text(context->user));
     encode_u64(out, context->key_id);
     encode_u64(out, context->user_id);
@@ -91,7 +91,7 @@ static struct slice decode_caller(struct decoder *decoder, struct context *out)
 {
     struct context_session *session = &out->session;
     decode_word(decoder, out->access_key, sizeof out->access_key);
-    decode_word(decoder, out->account, sizeof out->account);
+    decode_word(decoder, out->long_term_key, sizeof out->long_term_key);
     decode_word(decoder, out->user, sizeof out->user);
     out->key_id = decode_u64(decoder);
     out->user_id = decode_u64(decoder);
@@ -113,7 +113,7 @@ static enum s3_error become_caller(struct io *io, struct context *context,
     if (issuer->session.kind != SESSION_NONE && issuer->session.expires_ms <= io_wall_ms(io))
         return S3_FAIL(S3_EXPIRED_TOKEN, "the session of a ticket");
     memcpy(context->access_key, issuer->access_key, sizeof context->access_key);
-    memcpy(context->account, issuer->account, sizeof context->account);
+    memcpy(context->long_term_key, issuer->long_term_key, sizeof context->long_term_key);
     memcpy(context->user, issuer->user, sizeof context->user);
     context->key_id = issuer->key_id;
     context->user_id = issuer->user_id;

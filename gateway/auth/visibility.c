@@ -123,9 +123,9 @@ static void add_named_bucket(void *terms, struct slice name, bool is_prefix)
  * whose principals can include it, or through an ACL, which needs BUCKET_CONFIG_OWNERSHIP. */
 static void name_candidates(const struct context *context, struct bytes *terms)
 {
-    const struct slice words[] = {slice_of_text(context->user), slice_of_text(context->account),
-                                  caller_role(context), SLICE_LITERAL("*"),
-                                  SLICE_LITERAL("NotPrincipal")};
+    const struct slice words[] = {slice_of_text(context->user),
+                                  slice_of_text(context->long_term_key), caller_role(context),
+                                  SLICE_LITERAL("*"), SLICE_LITERAL("NotPrincipal")};
     struct attached_policy attached;
     *terms = (struct bytes){.max = SELECTION_BYTES_MAX};
     if (context->is_root || context->permissions == NULL || context->user[0] == '\0') {

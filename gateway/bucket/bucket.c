@@ -12,9 +12,9 @@
 #include <jansson.h>
 
 void bucket_draft_init(struct bucket_draft *draft, const struct gateway *gateway, struct slice name,
-                       struct slice account)
+                       struct slice key)
 {
-    struct owner owner = owner_of_account(gateway, account);
+    struct owner owner = owner_of_key(gateway, key);
     enum ownership ownership = OWNERSHIP_ENFORCED;
     (void)ownership_parse(slice_of_text(gateway->options.s3.default_ownership),
                           &ownership); /* it can be unset */

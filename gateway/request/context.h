@@ -123,8 +123,8 @@ struct context {
     struct context_session session;
     struct context_proof proof;
     bool is_root;
-    bool is_site;                     /* key_id is that of gateway/site_key.h */
-    char account[129];                /* root's access key when root asks; see owner.h */
+    bool is_site;            /* key_id is that of gateway/site_key.h */
+    char long_term_key[129]; /* that has signed, or has requested the session; can be empty */
     struct permissions *permissions;  /* of the user, else NULL */
     struct s3_policy *session_policy; /* of the session and the key, which it limits; or NULL */
     uint64_t key_expires_ms; /* of the key that signed, or the session's parent; 0: never */

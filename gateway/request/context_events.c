@@ -24,7 +24,8 @@ struct meta_client *context_event_client(struct context *context)
         return context->event_client;
     struct event_origin origin = {
         .bucket = slice_of_text(context->bucket.name),
-        .principal = slice_of_text(context->user[0] != '\0' ? context->user : context->account),
+        .principal =
+            slice_of_text(context->user[0] != '\0' ? context->user : context->long_term_key),
         .source = context_client_address(context),
         .request_id = context->exchange->request_id,
         .type = requested_type(s3_request_operation(context->request)),

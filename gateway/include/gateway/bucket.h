@@ -6,14 +6,14 @@
 
 struct gateway;
 
-/* What a bucket gets if the holder of `account`, an access key, creates it and chooses nothing. */
+/* What a bucket gets if the holder of the access `key` creates it and chooses nothing. */
 struct bucket_draft {
     struct new_bucket bucket; /* borrows from the other members */
     char owner[sizeof(((struct bucket *)NULL)->owner)];
     uint8_t ownership;
 };
 void bucket_draft_init(struct bucket_draft *draft, const struct gateway *gateway, struct slice name,
-                       struct slice account);
+                       struct slice key);
 
 /* Create the bucket with all of its settings, which must agree with each other, or not at all.
  * ERR_EXISTS: *out_bucket has the name. */

@@ -67,7 +67,7 @@ struct rate_limits permissions_limits_in(const struct json_t *record);
 const struct json_t *permissions_claims(const struct permissions *permissions);
 
 /* Access key of the root identity: what users make belongs to it. */
-const char *permissions_account(const struct permissions *permissions);
+const char *permissions_root_key(const struct permissions *permissions);
 enum s3_verdict permissions_judge(const struct permissions *permissions,
                                   const struct s3_policy_question *question);
 

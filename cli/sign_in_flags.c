@@ -15,7 +15,7 @@
 
 /* No name begins with another, so a variable has one reading. */
 #define SETTING(name, member) {name, offsetof(struct issuer_options, member)}
-static const struct setting {
+static const struct sign_in_setting {
     const char *name;
     size_t offset;
 } SETTINGS[] = {
@@ -54,7 +54,7 @@ enum err sign_in_check_keys(void *settings, const struct flag_value *value)
 
 /* --- named providers --- */
 
-static const struct setting *find_setting(const char *rest)
+static const struct sign_in_setting *find_setting(const char *rest)
 {
     for (size_t i = 0; i < SETTING_COUNT; i++) {
         size_t bytes = strlen(SETTINGS[i].name);
@@ -81,7 +81,7 @@ static struct issuer_options *provide_issuer(struct sign_in_options *options, co
 static enum err read_variable(struct sign_in_options *options, const struct command *command,
                               char *variable)
 {
-    const struct setting *setting = find_setting(variable + strlen(PREFIX));
+    const struct sign_in_setting *setting = find_setting(variable + strlen(PREFIX));
     if (setting == NULL)
         return command_refuse(command, "cannot use %s: there is no such setting", variable);
     bool is_secret = setting->offset == offsetof(struct issuer_options, client_secret);

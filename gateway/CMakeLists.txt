@@ -11,7 +11,7 @@ shale_headers(gateway_headers
             gateway/replication_setup.h gateway/replication_store.h gateway/replication_target.h
             gateway/replicator.h
             gateway/pending_writes.h gateway/import_notices.h gateway/object_changes.h
-            gateway/request_trail.h
+            gateway/request_trail.h gateway/account.h gateway/budget.h
     EXPORTS exchange kms meta storaged s3 runtime base)
 
 # From the lowest layer to the highest.
@@ -27,6 +27,7 @@ add_subdirectory(auth)
 add_subdirectory(object)
 add_subdirectory(events)
 add_subdirectory(bucket)
+add_subdirectory(iam)
 add_subdirectory(replication)
 add_subdirectory(ops)
 
@@ -34,7 +35,7 @@ add_subdirectory(ops)
 shale_library(gateway
     SOURCES dispatch.c errors.c expiry.c expiry_scan.c gateway.c request_metrics.c
             transition.c transition_pool.c website.c inner_request.c request_record.c oauth.c
-    USES gateway_events gateway_ops gateway_replication PkgConfig::CRYPTO
+    USES gateway_events gateway_iam gateway_ops gateway_replication PkgConfig::CRYPTO
     EXPORTS gateway_headers)
 add_subdirectory(webhdfs)
 add_subdirectory(gcs)

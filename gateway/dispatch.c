@@ -186,8 +186,10 @@ enum s3_error dispatch_admit(struct io *io, struct context *context)
         TRY(minio_names_check_write(io, context, s3_request_key(context->request)));
     }
     /* Below the reserve deletes and reads go on, and what was begun may be completed. */
-    if (operation->grows)
+    if (operation->grows) {
+        TRY(authorize_growth(io, context));
         TRY(s3_error_from(storage_await_space(io, storage), "space"));
+    }
     if (operation->frees)
         storage_expect_space(io, storage);
     return S3_OK;

@@ -7,16 +7,19 @@
 #include "base/text.h"
 #include "gateway/link_page.h"
 #include "s3/date.h"
+#include "s3_control.h"
 
 enum {
     ERROR_DOCUMENT_BYTES_MAX = 256 << 10,
     RETRY_AFTER_SECONDS = 1,
 };
 
-/* Clients of STS, IAM and AWS's other Query APIs cannot read S3's form of an error. A request that
- * could not be parsed, for example because it is signed for IAM, is recognized by its head. */
+/* Clients of STS, IAM and AWS's other Query APIs cannot read S3's form of an error, nor can those
+ * of S3 Control. A request that could not be parsed is recognized by its head. */
 static bool is_query_request(const struct context *context)
 {
+    if (s3_control_is_requested(&context->exchange->head))
+        return true;
     if (context->request != NULL)
         return s3_request_operation(context->request) == S3_OP_SECURITY_TOKEN;
     const struct s3_head *head = &context->exchange->head;

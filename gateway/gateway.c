@@ -27,6 +27,7 @@
 #include "s3/body.h"
 #include "s3/chunked.h"
 #include "s3/policy.h"
+#include "s3_control.h"
 #include "web_identity.h"
 
 #include <openssl/crypto.h>
@@ -187,6 +188,8 @@ static enum s3_error handle_s3(struct io *io, struct context *context, void *sta
 {
     (void)state;
     const struct gateway_options *options = &context->gateway->options;
+    if (s3_control_is_requested(&context->exchange->head))
+        return s3_control_serve(io, context);
     enum s3_error error = s3_request_new(&context->exchange->head, &options->s3, &context->failure,
                                          &context->request);
     if (error != S3_OK)

@@ -60,6 +60,7 @@ static void tell(struct io *io, struct context *context, const struct request_ou
         .session = context->session.name,
         .subject = context->session.subject,
         .changes = context->changes,
+        .change = bytes_slice(&context->change),
         .bucket_exists = context->bucket.id != 0 ||
                          (outcome->operation == S3_OP_CREATE_BUCKET && outcome->error == S3_OK),
         .status = status,
@@ -71,7 +72,7 @@ static void tell(struct io *io, struct context *context, const struct request_ou
         .waited_for = explanation.waited_for,
         .waited_ns = explanation.waited_ns,
     };
-    if (context->request != NULL) {
+    if (context->request != NULL && context->action == NULL) {
         told.bucket = s3_request_bucket(context->request);
         told.key = s3_request_key(context->request);
     }

@@ -1,6 +1,8 @@
 /* See activity.h. */
 #include "activity.h"
 
+#include "base/mem.h"
+#include "node/audit.h"
 #include "node_core.h"
 #include "trace_queues.h"
 
@@ -29,9 +31,20 @@ void activity_free(struct activity *activity)
     mem_free(activity);
 }
 
+static void audit_request(const struct node *node, const struct gateway_request *request)
+{
+    bool is_root = strcmp(request->user, REQUEST_USER_ROOT) == 0;
+    AUTO_STRING source = slice_to_text(request->source);
+    AUTO_STRING caller = mem_format(
+        "%s%s:%s", is_root ? "root" : "user:", is_root ? "" : request->user, request->access_key);
+    audit_change(node, &(struct audit_record){caller, source, request->user, request->change,
+                                              request->status, request->id});
+}
+
 void activity_record(struct io *io, void *context, const struct gateway_request *request)
 {
-    struct activity *activity = context;
+    const struct node *node = context;
+    struct activity *activity = node->activity;
     unsigned reactor = io_reactor_index(io);
     struct load load = {.requests = 1,
                         .client_errors = request->status / 100 == 4,
@@ -47,6 +60,8 @@ void activity_record(struct io *io, void *context, const struct gateway_request 
         trace_queues_add(activity->traces, request, io_wall_ms(io));
     if (activity->log != NULL)
         activity->log(activity->log_context, request);
+    if (request->change.bytes > 0)
+        audit_request(node, request);
 }
 
 static enum err tick(struct io *io, struct task *task)

@@ -15,7 +15,7 @@ struct activity {
 extern const struct task_type ACTIVITY_TASK;
 
 struct activity *activity_new(struct io *io, const struct node_options *options);
-/* For gateway_options.finished; `context` is the activity. */
+/* For gateway_options.finished; `context` is the node. */
 void activity_record(struct io *io, void *context, const struct gateway_request *request);
 /* Once the node has its gateway. */
 enum err activity_start(struct io *io, struct node *node);

@@ -477,7 +477,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         .find_lost = node_find_lost,
         .ready_context = node,
         .finished = activity_record,
-        .finished_context = node->activity,
+        .finished_context = node,
         .lists_changes = options->finished != NULL,
     };
     memcpy(gateway.cluster_id, storage_identity_of(node->storage)->cluster_id,

@@ -12,5 +12,6 @@ shale_module(gateway_auth
             directory_keys.c directory_match.c site_key.c scrape_token.c
             access_edit.c access_edit_buckets.c access_edit_keys.c access_edit_records.c
             rate_check.c access_cache.c access_records.c
+            access_edit_accounts.c account.c budget.c role.c
     USES http_client PkgConfig::CRYPTO PkgConfig::ICU PkgConfig::JANSSON PkgConfig::LDAP
     EXPORTS gateway_request)

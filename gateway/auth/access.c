@@ -37,6 +37,7 @@ static enum s3_error apply_key_limits(struct io *io, struct context *context,
 {
     const struct key_limits *limits = &key->limits;
     context->key_expires_ms = limits->expires_ms;
+    context->has_self_named_key = limits->is_self_named;
     if (limits->disabled || (limits->expires_ms != 0 && limits->expires_ms <= io_wall_ms(io)))
         return S3_FAIL_SAY(&context->failure, S3_INVALID_ACCESS_KEY_ID, "The access key %s.",
                            limits->has_ended  ? "has ended with the credentials that created it"
@@ -104,8 +105,24 @@ static enum s3_error check_revocations(struct io *io, struct context *context)
 
 static bool is_parent(const struct key_record *key, const struct context *context)
 {
-    return key != NULL && key->id == context->key_id && strcmp(key->user, context->user) == 0 &&
-           key->is_root == (context->user[0] == '\0');
+    return key != NULL && key->id == context->key_id &&
+           (context->session.kind == SESSION_ASSUMED ||
+            (strcmp(key->user, context->user) == 0 && key->is_root == (context->user[0] == '\0')));
+}
+
+/* The session of a role also ends with the user who has assumed it. The right to do so was not
+ * judged for that user's former states (I471). */
+static enum s3_error check_assumer(struct io *io, struct context *context,
+                                   const struct key_record *key)
+{
+    AUTO(permissions) permissions = NULL;
+    char user[sizeof key->user];
+    memcpy(user, key->user, sizeof user); /* the record does not outlast a wait */
+    TRY(permissions_find(io, context, user, key->user_id, &permissions));
+    return permissions_former(permissions, &(struct access_moment){0}) == NULL
+               ? S3_OK
+               : S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                             "The user who has assumed the role " FORMER_ACCESS_TEXT);
 }
 
 /* It ends with the key that it was asked for with. */
@@ -119,9 +136,17 @@ static enum s3_error check_parent(struct io *io, struct context *context)
     /* The cache can be older than the session, if another host replaced the key. */
     if (parent != NULL && !is_parent(parent, context))
         TRY(key_record_reload(io, context, access_key, &parent));
-    return is_parent(parent, context)
-               ? apply_key_limits(io, context, parent)
-               : S3_FAIL(S3_INVALID_TOKEN, "the session's parent key was removed");
+    if (!is_parent(parent, context))
+        return S3_FAIL(S3_INVALID_TOKEN, "the session's parent key was removed");
+    TRY(apply_key_limits(io, context, parent));
+    return context->session.kind == SESSION_ASSUMED && !parent->is_root
+               ? check_assumer(io, context, parent)
+               : S3_OK;
+}
+
+static enum s3_error load_permissions(struct io *io, struct context *context)
+{
+    return permissions_find(io, context, context->user, context->user_id, &context->permissions);
 }
 
 /* --- the caller: first who it claims to be, then, once that is proven, what it may do --- */
@@ -191,10 +216,12 @@ enum s3_error access_resume(struct io *io, struct context *context)
     context->is_root = context->user[0] == '\0';
     if (context->is_root)
         return S3_OK;
-    TRY(permissions_find(io, context));
+    TRY(load_permissions(io, context));
     const char *subject = context->session.subject;
-    if (subject[0] != '\0' && !is_external_user_name(slice_of_text(context->user)) &&
-        !permissions_formerly_admit(context->permissions, subject))
+    bool was_admitted =
+        context->session.kind == SESSION_ASSUMED ||
+        (subject[0] != '\0' && !is_external_user_name(slice_of_text(context->user)));
+    if (was_admitted && !permissions_formerly_admit(context->permissions, subject))
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, "The user " FORMER_ACCESS_TEXT);
     return S3_OK;
 }
@@ -209,7 +236,7 @@ static enum s3_error load_caller(struct io *io, struct context *context,
     TRY(apply_key_limits(io, context, key));
     context->is_root = key->is_root;
     memcpy(context->long_term_key, context->access_key, sizeof context->long_term_key);
-    return context->user[0] == '\0' ? S3_OK : permissions_find(io, context);
+    return context->user[0] == '\0' ? S3_OK : load_permissions(io, context);
 }
 
 enum s3_error access_authenticate(struct io *io, struct context *context)

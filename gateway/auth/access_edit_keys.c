@@ -54,6 +54,19 @@ static void set_text(char *field, size_t field_bytes, struct slice text)
 
 /* --- owners --- */
 
+enum err access_key_find_user(struct access_editor *editor, struct slice access_key,
+                              char **out_user)
+{
+    AUTO_VALUE(stored_key) stored = {0};
+    AUTO_STRING text = slice_to_text(access_key);
+    if (text[0] == '\0' || access_key.bytes > META_ACCESS_NAME_BYTES_MAX)
+        return OK;
+    enum err err = find_key(editor, text, &stored);
+    if (err == OK && stored.identity != NULL && stored.identity->user[0] != '\0')
+        *out_user = mem_format("%s", stored.identity->user);
+    return err == ERR_MISMATCH ? OK : err; /* a key that cannot be decrypted is nobody's */
+}
+
 enum err access_key_set_owner(struct access_editor *editor, struct identity *key, struct slice user,
                               struct principal *caller)
 {
@@ -61,6 +74,9 @@ enum err access_key_set_owner(struct access_editor *editor, struct identity *key
     AUTO_VALUE(stored_key) stored = {0};
     set_text(key->user, sizeof key->user, user);
     TRY(access_record_find(editor, ACCESS_USER, user, &record));
+    if (json_object_get(record, "trust") != NULL)
+        return access_refuse(editor, ERR_INVALID,
+                             "cannot store the key: '%s' is a role; assume it instead", key->user);
     if (!is_external_user_name(user)) {
         key->user_id = id_of(record);
         return record != NULL ? OK : editor_refuse_unknown(editor, ACCESS_USER, user);
@@ -114,15 +130,11 @@ enum err access_key_set_ldap_owner(struct access_editor *editor, struct identity
 enum err access_key_check_choice(struct access_editor *editor, const char *access_key)
 {
     json_auto_t *user = NULL;
-    json_auto_t *names = json_pack("[s]", access_key);
-    bool is_granted = false;
     TRY(access_record_find(editor, ACCESS_USER, slice_of_text(access_key), &user));
-    TRY(editor_find_grants(editor, names, &is_granted));
-    if (user == NULL && !is_granted && !is_external_user_name(slice_of_text(access_key)))
+    if (user == NULL && !is_external_user_name(slice_of_text(access_key)))
         return OK;
     return access_refuse(editor, ERR_LOCKED,
-                         "cannot create the key: a user or a bucket policy has its name; choose "
-                         "another access key");
+                         "cannot create the key: a user has its name; choose another access key");
 }
 
 enum err access_check_delegation(struct access_editor *editor, enum s3_error error,
@@ -162,6 +174,18 @@ static enum err inherit(struct access_editor *editor, struct key_request *reques
     return OK;
 }
 
+static enum err check_key_room(struct access_editor *editor, struct slice user)
+{
+    json_auto_t *keys = json_array();
+    if (account_prefix(user).bytes > 0)
+        TRY(access_keys_list(editor, user, keys));
+    return json_array_size(keys) < ACCOUNT_USER_KEYS_MAX
+               ? OK
+               : access_refuse(editor, ERR_LIMIT,
+                               "cannot create the key: the user has %d already; remove one",
+                               ACCOUNT_USER_KEYS_MAX);
+}
+
 /* ERR_STALE: the key was changed concurrently. */
 static enum err store_once(struct access_editor *editor, struct key_request *request)
 {
@@ -182,8 +206,11 @@ static enum err store_once(struct access_editor *editor, struct key_request *req
     if (stored.options == NULL && request->keeps_secret)
         return access_refuse(editor, ERR_INVALID,
                              "invalid credentials: a new access_key needs a secret_key");
-    if (stored.options == NULL)
-        stored.options = json_object();
+    if (stored.options == NULL) {
+        TRY(check_key_room(editor, slice_of_text(key->user)));
+        stored.options =
+            json_pack("{s:o*}", "self_named", request->is_self_named ? json_true() : NULL);
+    }
     enum s3_error error =
         delegation_change_key(editor->io, editor->meta, request->delegation, &change,
                               stored.options, request->changes, &failure);

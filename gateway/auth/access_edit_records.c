@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "former_access.h"
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
 #include "meta/rate_limits.h"
@@ -20,6 +21,7 @@ struct list_type {
                     struct slice item);
     enum err (*remove)(struct access_editor *editor, const struct list_type *type, json_t *list,
                        struct slice item);
+    const struct account_id *account; /* of the record that has the list */
 };
 
 static void append(json_t *list, struct slice item)
@@ -28,30 +30,40 @@ static void append(json_t *list, struct slice item)
 }
 
 /* With `provides`, a policy that is a template is stored, so that it exists. */
-static enum err require_record(struct access_editor *editor, enum access_kind kind,
+static enum err require_record(struct access_editor *editor, const struct list_type *type,
                                struct slice name, bool provides)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    enum access_kind kind = type->kind;
     enum err err = OK;
     if (!permissions_policy_name_is_valid(name))
         err = ERR_NOT_FOUND;
     else if (kind == ACCESS_POLICY && provides)
-        err = permissions_provide_policy(editor->io, editor->meta, name);
+        err = permissions_provide_policy(editor->io, editor->meta, type->account, name);
     else if (kind != ACCESS_POLICY ||
-             (permissions_built_in(name).data == NULL && permissions_template(name).data == NULL))
-        err = meta_access_find(editor->io, editor->meta, kind, name, &value);
-    return err == ERR_NOT_FOUND ? editor_refuse_unknown(editor, kind, name) : err;
+             (!permissions_is_built_in(name) && permissions_template(name).data == NULL))
+        err = access_view_find_in(&ACCESS_NOW(editor->io, editor->meta), type->account, kind, name,
+                                  &value);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    if (!account_is_team(type->account) && account_prefix(name).bytes == 0)
+        return editor_refuse_unknown(editor, kind, name);
+    return access_refuse(
+        editor, err, "%s '%.*s' does not exist in the account '%s'", access_kind_name(kind),
+        SLICE_PRINT(slice_first(name, META_ACCESS_NAME_BYTES_MAX)),
+        account_is_team(type->account) ? type->account->name : DEFAULT_ACCOUNT_NAME);
 }
 
 static enum err add_name(struct access_editor *editor, const struct list_type *type, json_t *list,
                          struct slice name)
 {
+    name = account_local_name(type->account, name);
     if (name_index(list, name) < json_array_size(list))
         return OK;
     if (json_array_size(list) == PERMISSIONS_NAMES_MAX)
         return access_refuse(editor, ERR_INVALID, "too many entries: at most %d %s are allowed",
                              PERMISSIONS_NAMES_MAX, type->field);
-    TRY(require_record(editor, type->kind, name, true));
+    TRY(require_record(editor, type, name, true));
     append(list, name);
     return OK;
 }
@@ -60,14 +72,26 @@ static enum err remove_name(struct access_editor *editor, const struct list_type
                             json_t *list, struct slice name)
 {
     bool was_listed = false;
+    name = account_local_name(type->account, name);
     while (json_array_remove(list, name_index(list, name)) == 0)
         was_listed = true;
-    return was_listed ? OK : require_record(editor, type->kind, name, false);
+    return was_listed ? OK : require_record(editor, type, name, false);
+}
+
+/* These decide as whom people sign in, also those of other accounts. */
+static enum err refuse_in_team(struct access_editor *editor, const struct list_type *type)
+{
+    return !account_is_team(type->account)
+               ? OK
+               : access_refuse(editor, ERR_INVALID,
+                               "cannot admit external identities to a team's user or group; "
+                               "create a role that trusts them");
 }
 
 static enum err add_subject(struct access_editor *editor, const struct list_type *type,
                             json_t *list, struct slice subject)
 {
+    TRY(refuse_in_team(editor, type));
     if (json_array_size(list) == PERMISSIONS_NAMES_MAX || subject.bytes == 0 ||
         subject.bytes > WEB_SUBJECT_BYTES_MAX || !s3_utf8_valid(subject) ||
         slice_find(subject, 0) < subject.bytes)
@@ -86,6 +110,7 @@ static enum err refuse_identity(struct access_editor *editor)
 static enum err add_identity(struct access_editor *editor, const struct list_type *type,
                              json_t *list, struct slice text)
 {
+    TRY(refuse_in_team(editor, type));
     AUTO_STRING pattern = identity_pattern_parse(text);
     if (pattern == NULL)
         return refuse_identity(editor);
@@ -115,8 +140,10 @@ static enum err remove_identity(struct access_editor *editor, const struct list_
                                "cannot remove the identity '%s': it is not admitted", pattern);
 }
 
-static const struct list_type POLICIES = {"policies", ACCESS_POLICY, add_name, remove_name};
-static const struct list_type GROUPS = {"groups", ACCESS_GROUP, add_name, remove_name};
+static const struct list_type POLICIES = {"policies", ACCESS_POLICY, .add = add_name,
+                                          .remove = remove_name};
+static const struct list_type GROUPS = {"groups", ACCESS_GROUP, .add = add_name,
+                                        .remove = remove_name};
 static const struct list_type SUBJECTS = {"subjects", .add = add_subject};
 static const struct list_type IDENTITIES = {"identities", .add = add_identity,
                                             .remove = remove_identity};
@@ -128,9 +155,12 @@ static struct slice item_at(const json_t *items, size_t index)
     return slice_of(json_string_value(item), json_string_length(item));
 }
 
-static enum err change_list(struct access_editor *editor, json_t *record,
-                            const struct list_type *type, const struct list_change *change)
+static enum err change_list(struct access_editor *editor, const struct account_id *account,
+                            json_t *record, struct list_type of_account,
+                            const struct list_change *change)
 {
+    const struct list_type *type = &of_account;
+    of_account.account = account;
     if (change->replacement != NULL || json_object_get(record, type->field) == NULL)
         (void)json_object_set_new(record, type->field, json_array());
     json_t *list = json_object_get(record, type->field);
@@ -154,10 +184,11 @@ static enum err check_user(struct access_editor *editor, const struct record_cha
 {
     assert(!is_given(&change->identities));
     if (!is_external_user_name(change->name))
-        return permissions_name_is_valid(change->name)
+        return permissions_user_name_is_valid(change->name)
                    ? OK
                    : access_refuse(editor, ERR_INVALID, "invalid name of a user");
-    if (!is_given(&change->policies) && !is_given(&change->groups) && change->subjects == NULL)
+    if (!is_given(&change->policies) && !is_given(&change->groups) && change->subjects == NULL &&
+        change->amend == NULL)
         return OK;
     return access_refuse(editor, ERR_INVALID,
                          "cannot change user '%.*s': it gets its rights when it signs in, and can "
@@ -190,13 +221,13 @@ static void set_limits(struct rate_limits limits, json_t *record)
                   limits.bytes != 0 ? json_integer((json_int_t)limits.bytes) : NULL));
 }
 
-static enum err edit_user(struct access_editor *editor, const struct record_change *change,
-                          json_t *record)
+static enum err edit_user(struct access_editor *editor, const struct account_id *account,
+                          const struct record_change *change, json_t *record)
 {
-    TRY(change_list(editor, record, &POLICIES, &change->policies));
-    TRY(change_list(editor, record, &GROUPS, &change->groups));
+    TRY(change_list(editor, account, record, POLICIES, &change->policies));
+    TRY(change_list(editor, account, record, GROUPS, &change->groups));
     if (change->subjects != NULL)
-        TRY(change_list(editor, record, &SUBJECTS,
+        TRY(change_list(editor, account, record, SUBJECTS,
                         &(struct list_change){.replacement = change->subjects}));
     if (change->sets_disabled)
         (void)json_object_set_new(record, "disabled", json_boolean(change->is_disabled));
@@ -205,16 +236,16 @@ static enum err edit_user(struct access_editor *editor, const struct record_chan
     return OK;
 }
 
-static enum err edit_group(struct access_editor *editor, const struct record_change *change,
-                           json_t *record)
+static enum err edit_group(struct access_editor *editor, const struct account_id *account,
+                           const struct record_change *change, json_t *record)
 {
     assert(!is_given(&change->groups));
     if (change->sets_disabled && change->is_disabled)
         (void)json_object_set_new(record, "disabled", json_true());
     else if (change->sets_disabled)
         (void)json_object_del(record, "disabled"); /* it can be absent */
-    TRY(change_list(editor, record, &POLICIES, &change->policies));
-    TRY(change_list(editor, record, &IDENTITIES, &change->identities));
+    TRY(change_list(editor, account, record, POLICIES, &change->policies));
+    TRY(change_list(editor, account, record, IDENTITIES, &change->identities));
     if (json_array_size(json_object_get(record, IDENTITIES.field)) == 0)
         (void)json_object_del(record, IDENTITIES.field);
     return OK;
@@ -225,16 +256,28 @@ static enum err edit(struct access_editor *editor, enum access_kind kind,
                      const struct record_change *change, struct bytes *stored, char **out_text)
 {
     json_auto_t *record = NULL;
+    struct account_id account;
+    TRY(editor_account_of(editor, kind, change->name, &account));
+    if (kind == ACCESS_GROUP)
+        TRY(editor_check_name(editor, account_local_name(&account, change->name)));
     TRY(editor_read(editor, kind, change->name, stored, &record));
+    if (record != NULL && change->must_be_new)
+        return access_refuse(editor, ERR_EXISTS, "%s '%.*s' already exists",
+                             json_object_get(record, "trust") != NULL ? "role"
+                                                                      : access_kind_name(kind),
+                             SLICE_PRINT(change->name));
     if (record == NULL) {
         record = json_object();
         if (kind == ACCESS_USER)
             TRY(create_user(editor, change, stored->bytes > 0, record));
         else if (change->must_exist)
             return editor_refuse_unknown(editor, kind, change->name);
+        TRY(editor_check_room(editor, &account, kind));
     }
-    TRY(kind == ACCESS_USER ? edit_user(editor, change, record)
-                            : edit_group(editor, change, record));
+    TRY(kind == ACCESS_USER ? edit_user(editor, &account, change, record)
+                            : edit_group(editor, &account, change, record));
+    if (change->amend != NULL)
+        TRY(change->amend(editor, record, change->context));
     *out_text = json_dumps(record, JSON_COMPACT);
     return OK;
 }

@@ -7,6 +7,7 @@
 #include "former_access.h"
 #include "gateway/external_identity.h"
 #include "gateway/revocations.h"
+#include "s3/json_footprint.h"
 
 #include <openssl/crypto.h>
 
@@ -275,23 +276,69 @@ static struct permissions *permissions_in(void *record)
     return ((struct user_record *)record)->permissions;
 }
 
-enum s3_error permissions_find(struct io *io, struct context *context)
+enum s3_error permissions_find(struct io *io, struct context *context, const char *user,
+                               uint64_t user_id, struct permissions **out_permissions)
 {
     static const struct access_record_kind USER = {{.release = release_user}, load_user};
-    struct slice user = slice_of_text(context->user);
+    struct slice text = slice_of_text(user);
     uint8_t bytes[sizeof(uint64_t) + sizeof context->user];
     /* An external identity has several valid ids at once. Any other user has one, so the record of
      * a new user replaces that of a removed user of the same name. */
-    store_u64(bytes, is_external_user_name(user) ? context->user_id : 0);
-    memcpy(bytes + sizeof(uint64_t), user.data, user.bytes);
-    struct slice name = slice_of(bytes, sizeof(uint64_t) + user.bytes);
+    store_u64(bytes, is_external_user_name(text) ? user_id : 0);
+    memcpy(bytes + sizeof(uint64_t), text.data, text.bytes);
+    struct slice name = slice_of(bytes, sizeof(uint64_t) + text.bytes);
     void *record = NULL;
     TRY(access_cache_find(io, context, &USER, name, &record));
     /* The record can be older than the credentials, if another host replaced the user. */
-    if (permissions_user_id(permissions_in(record)) != context->user_id)
+    if (permissions_user_id(permissions_in(record)) != user_id)
         TRY(access_cache_reload(io, context, &USER, name, &record));
-    if (permissions_user_id(permissions_in(record)) != context->user_id)
+    if (permissions_user_id(permissions_in(record)) != user_id)
         return S3_FAIL(S3_ACCESS_DENIED, "credentials of a removed user of the same name");
-    context->permissions = permissions_ref(permissions_in(record));
+    *out_permissions = permissions_ref(permissions_in(record));
+    return S3_OK;
+}
+
+/* --- accounts; the name is the number, followed by the account's name --- */
+
+static void release_account(void *argument)
+{
+    struct account_record *record = argument;
+    json_decref(record->settings);
+    mem_free(record);
+}
+
+static enum s3_error load_account(struct io *io, struct context *context, struct slice name,
+                                  uint64_t horizon, void **out_record)
+{
+    struct account_id account;
+    struct access_view view = access_view_since(io, context, horizon);
+    json_auto_t *settings = NULL;
+    uint8_t bits = 0;
+    copy_word(account.number, sizeof account.number, slice_first(name, strlen(S3_ACCOUNT_ID)));
+    copy_word(account.name, sizeof account.name, slice_skip(name, strlen(S3_ACCOUNT_ID)));
+    do {
+        json_decref(TAKE(settings));
+        enum err err = access_view_account(&view, &account, &settings);
+        TRY(s3_error_from(err == ERR_NOT_FOUND ? OK : err, "account"));
+        bits |= account_public_access(view.is_unknown ? NULL : settings);
+    } while (access_view_advance(&view));
+    struct account_record *record = mem_new(struct account_record);
+    record->head.bytes = sizeof *record + json_footprint(settings);
+    record->settings = TAKE(settings);
+    record->public_access = bits;
+    *out_record = record;
+    return S3_OK;
+}
+
+enum s3_error account_record_find(struct io *io, struct context *context,
+                                  const struct account_id *account,
+                                  const struct account_record **out_record)
+{
+    static const struct access_record_kind ACCOUNT = {{.release = release_account}, load_account};
+    char name[sizeof *account];
+    const char *end = stpcpy(stpcpy(name, account->number), account->name);
+    void *record = NULL;
+    TRY(access_cache_find(io, context, &ACCOUNT, slice_of(name, (size_t)(end - name)), &record));
+    *out_record = record;
     return S3_OK;
 }

@@ -2,6 +2,7 @@
  * Each result is valid until the next wait or use of the cache. */
 #pragma once
 #include "access_cache.h"
+#include "gateway/account.h"
 #include "gateway/key_options.h"
 
 /* struct identity without its secret, which is kept out of core dumps. */
@@ -45,9 +46,20 @@ enum s3_error session_policy_find(struct io *io, const struct context *context, 
 enum s3_error revocations_find(struct io *io, struct context *context, unsigned number,
                                struct slice *out_record);
 
-/* Set context->permissions to those of context->user. S3_ACCESS_DENIED: it is no longer the user
- * with context->user_id, or may do nothing. */
-enum s3_error permissions_find(struct io *io, struct context *context);
+/* A reference to the permissions of `user`. S3_ACCESS_DENIED: it is no longer the user with that
+ * id, or may do nothing. */
+enum s3_error permissions_find(struct io *io, struct context *context, const char *user,
+                               uint64_t user_id, struct permissions **out_permissions);
+
+/* What limits the buckets of an account. One that has been removed allows the least. */
+struct account_record {
+    struct access_record_head head;
+    json_t *settings;      /* gateway/account.h; NULL: it has been removed */
+    uint8_t public_access; /* the bits that are set, or that a former state in force has */
+};
+enum s3_error account_record_find(struct io *io, struct context *context,
+                                  const struct account_id *account,
+                                  const struct account_record **out_record);
 
 /* Copy `word`, which fits, and end it with a NUL. */
 void copy_word(char *out, size_t out_bytes, struct slice word);

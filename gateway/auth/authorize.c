@@ -1,15 +1,18 @@
 /* See authorize.h. */
 #include "authorize.h"
 
+#include "access_records.h"
+#include "base/mem.h"
 #include "caller.h"
 #include "context_class.h"
 #include "decision.h"
 #include "grants.h"
 #include "lock_headers.h"
 #include "rate_check.h"
+#include "s3/json_fields.h"
 #include "s3/policy_admin.h"
 #include "s3/policy_operation.h"
-#include "s3/policy_service.h"
+#include "s3/statement.h"
 #include "version_id.h"
 
 static const struct s3_operation_policy *row_of(const struct context *context)
@@ -233,6 +236,14 @@ static enum s3_error read_version(struct context *context, struct version_ref *o
                                                           : S3_OK;
 }
 
+static enum s3_error authorize_stranger(struct io *io, struct context *context)
+{
+    struct version_ref version;
+    struct request_details details = {.key = s3_request_key(context->request), .version = &version};
+    TRY(read_version(context, &version));
+    return authorize_any_body(io, context, &details);
+}
+
 static enum s3_error authorize_anonymous(struct io *io, struct context *context)
 {
     struct version_ref version;
@@ -271,7 +282,8 @@ enum s3_error authorize_request(struct io *io, struct context *context)
     TRY(context_bucket(io, context));
     TRY(authorize_snapshot(io, context, &context->bucket));
     if (row->reads_body)
-        return S3_OK;
+        return decision_is_foreign(context, &context->bucket) ? authorize_stranger(io, context)
+                                                              : S3_OK;
     if (decision_is_foregone(context, &context->bucket)) {
         bool is_reloaded = false;
         TRY(rate_check(io, context, &is_reloaded));
@@ -407,45 +419,35 @@ enum s3_error authorize_listener(struct io *io, struct context *context,
     return S3_OK;
 }
 
-/* A session has its caller's rights, which are not those that the role of another user promises.
- * MinIO's clients send names that belong to nobody. */
-static enum s3_error refuse_role_of_another(struct io *io, struct context *context,
-                                            struct slice arn)
+enum s3_error authorize_growth(struct io *io, struct context *context)
 {
-    struct slice role = caller_role_of_arn(arn);
-    struct slice own = caller_role_of_user(slice_of_text(context->user));
-    if (slice_equal(role, own) || role.bytes == 0 || role.bytes > META_ACCESS_NAME_BYTES_MAX)
+    if (context->bucket.id == 0 || context->bucket.has_quota || context->is_site ||
+        account_owns(&DEFAULT_ACCOUNT, &context->bucket))
         return S3_OK;
-    AUTO_VALUE(bytes) user = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    enum err err = meta_access_find(io, context->gateway->options.meta, ACCESS_USER, role, &user);
-    if (err == ERR_NOT_FOUND)
+    struct account_id team = account_of_owner(context->bucket.owner);
+    const struct account_record *account = NULL;
+    TRY(account_record_find(io, context, &team, &account));
+    if (number_of(account->settings, "quota") == 0)
         return S3_OK;
-    TRY(s3_error_from(err, "role"));
-    return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
-                       "The role %.*s belongs to another user; assume the role %.*s, and limit the "
-                       "session with the Policy parameter.",
-                       SLICE_PRINT(role), SLICE_PRINT(own));
+    return S3_FAIL_SAY(&context->failure, S3_QUOTA_EXCEEDED,
+                       "The bucket has no share of its account's quota, because its creation was "
+                       "interrupted; create it again, or run `shale admin quota set`.");
 }
 
-enum s3_error authorize_assume_role(struct io *io, struct context *context,
-                                    const struct role_request *role)
+enum s3_error authorize_listed(struct io *io, struct context *context, const struct bucket *bucket,
+                               const char *list, struct slice name, bool *out_allowed)
 {
-    struct bucket none = {0};
-    struct request_details details = {.role = role};
-    AUTO_VALUE(policy_values)
-    values = decision_values(io, context, &none, S3_KEYS_ASSUME_ROLE, &details);
-    AUTO_VALUE(bytes) own = {.max = META_ACCESS_NAME_BYTES_MAX + 64};
-    struct s3_policy_question question = decision_question(&values, STS_ASSUME_ROLE);
-    /* Whichever role is asked for, the session gets the caller's own. */
-    bytes_append_format(&own, "arn:aws:iam::" S3_ACCOUNT_ID ":role/%.*s",
-                        SLICE_PRINT(caller_role_of_user(slice_of_text(context->user))));
-    question.arn = bytes_slice(&own);
-    TRY(require(&question, true));
-    if (role->arn.bytes == 0)
+    struct account_id team = account_owns(&DEFAULT_ACCOUNT, bucket)
+                                 ? *caller_account(context)
+                                 : account_of_owner(bucket->owner);
+    const struct account_record *account = NULL;
+    *out_allowed = !account_is_team(&team);
+    if (*out_allowed)
         return S3_OK;
-    question.arn = role->arn;
-    TRY(require(&question, true));
-    return refuse_role_of_another(io, context, role->arn);
+    AUTO_STRING text = slice_to_text(name);
+    TRY(account_record_find(io, context, &team, &account));
+    *out_allowed = statement_contains(json_object_get(account->settings, list), text);
+    return S3_OK;
 }
 
 enum s3_error authorize_administrator(struct io *io, struct context *context, bool *out_has_all)

@@ -44,10 +44,14 @@ enum s3_error authorize_rename(struct io *io, struct context *context, struct sl
 enum s3_error authorize_header(struct io *io, struct context *context, const char *action,
                                const struct object *object, bool *out_shown);
 
-/* AssumeRole needs no Allow, since it grants nothing new. It is refused by a Deny, and for the role
- * of another user. */
-enum s3_error authorize_assume_role(struct io *io, struct context *context,
-                                    const struct role_request *role);
+/* Adding data to context->bucket. S3_QUOTA_EXCEEDED: it lacks the quota that its team requires. */
+enum s3_error authorize_growth(struct io *io, struct context *context);
+
+/* Whether the encryption key or the target `name` may be used in `bucket`. A team needs it in this
+ * `list` of its account (gateway/account.h), both for its buckets and in those of the default
+ * one. */
+enum s3_error authorize_listed(struct io *io, struct context *context, const struct bucket *bucket,
+                               const char *list, struct slice name, bool *out_allowed);
 
 /* Whether a listener sees the events of `key`: it may list the bucket with its own prefix, and no
  * policy denies it s3:ListBucket or s3:ListenBucketNotification with that prefix or with `key`. */

@@ -1,8 +1,10 @@
 /* See authorize_kms.h. */
 #include "authorize_kms.h"
 
+#include "authorize.h"
 #include "base/mem.h"
 #include "bucket_region.h"
+#include "caller.h"
 #include "decision.h"
 #include "gateway/permissions.h"
 #include "kms/envelope.h"
@@ -16,8 +18,9 @@ struct kms_values {
 static bool kms_value(void *context, struct slice name, uint32_t index, struct slice *out_value)
 {
     const struct kms_values *values = context;
+    const char *account = caller_account(values->request->context)->number;
     const char *value = slice_equal_text(name, "kms:viaservice")      ? values->via_service
-                        : slice_equal_text(name, "kms:calleraccount") ? S3_ACCOUNT_ID
+                        : slice_equal_text(name, "kms:calleraccount") ? account
                         : slice_equal_text(name, "kms:encryptioncontext:aws:s3:arn")
                             ? values->object_arn
                             : NULL;
@@ -44,6 +47,20 @@ static const char *find_denial(const struct context *context,
         permissions_judge(context->permissions, question) == S3_VERDICT_DENY)
         return "an identity-based";
     return NULL;
+}
+
+enum s3_error authorize_kms_choice(struct io *io, struct context *context, struct slice key_id)
+{
+    struct slice name;
+    bool is_listed = false;
+    if (kms_name_of_key_id(key_id, &name) != OK || slice_equal_text(name, KMS_DEFAULT_KEY))
+        return S3_OK;
+    TRY(authorize_listed(io, context, &context->bucket, "kms_keys", name, &is_listed));
+    return is_listed ? S3_OK
+                     : S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                                   "The account may not use the key %.*s; the operator can allow "
+                                   "it with `shale admin account set --kms-keys`.",
+                                   SLICE_PRINT(name));
 }
 
 enum s3_error authorize_kms(struct io *io, struct context *context, const char *action,

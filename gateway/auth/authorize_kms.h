@@ -8,3 +8,6 @@
  * S3_ACCESS_DENIED. A malformed id passes, because it names no key that could be used. */
 enum s3_error authorize_kms(struct io *io, struct context *context, const char *action,
                             struct slice key_id, const struct bucket *bucket, struct slice key);
+/* Choosing that key for new objects of context->bucket, which a team may do only with its own keys
+ * and the default one. The refusal does not tell whether the key exists. */
+enum s3_error authorize_kms_choice(struct io *io, struct context *context, struct slice key_id);

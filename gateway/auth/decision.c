@@ -11,6 +11,7 @@
 #include "meta/retained.h"
 #include "policy_claims.h"
 #include "public_access.h"
+#include "s3/policy_admin.h"
 #include "s3/policy_operation.h"
 
 enum { SHOWN_BYTES_MAX = 512 }; /* of a key in a response */
@@ -18,6 +19,12 @@ enum { SHOWN_BYTES_MAX = 512 }; /* of a key in a response */
 static bool is_for_root(const struct bucket *bucket)
 {
     return bucket_is_lost_found(bucket) || bucket_is_hidden(bucket);
+}
+
+bool decision_is_foreign(const struct context *context, const struct bucket *bucket)
+{
+    return context->permissions != NULL && bucket->id != 0 &&
+           !account_owns(caller_account(context), bucket);
 }
 
 bool decision_is_foregone(const struct context *context, const struct bucket *bucket)
@@ -54,6 +61,11 @@ static bool manages_lock(const char *action)
 static bool is_ruled_out(const struct context *context, const struct bucket *bucket,
                          const char *action)
 {
+    if (account_is_team(caller_account(context)) &&
+        slice_starts_with(slice_of_text(action), SLICE_LITERAL("admin:")))
+        return !s3_admin_action_is_for_teams(action);
+    if (decision_is_foreign(context, bucket) && action_manages_bucket_policy(action))
+        return true;
     if (!is_for_root(bucket))
         return false;
     bool reads = slice_starts_with(slice_of_text(action), SLICE_LITERAL("s3:Get")) ||
@@ -85,10 +97,13 @@ struct s3_policy_question decision_question(struct policy_values *values, const 
         .action = names_version ? s3_action_of_version(action) : action,
         .bucket = slice_of_text(values->bucket->name),
         .key = values->details->key,
-        .user = slice_of_text(context->user),
+        .user = caller_name(context),
         .access_key = slice_of_text(context->long_term_key),
+        .key_only_restricts =
+            context->has_self_named_key || context->session.kind == SESSION_ASSUMED,
         .is_root = context->is_root,
-        .role = caller_role(context),
+        .account = slice_of_text(caller_account(context)->number),
+        .role = account_local_name(caller_account(context), caller_role(context)),
         .session_name = slice_of_text(context->session.name),
         .value = policy_value,
         .alias = policy_alias,
@@ -104,10 +119,10 @@ bool action_manages_bucket_policy(const char *action)
            strcmp(action, "s3:DeleteBucketPolicy") == 0;
 }
 
-static enum s3_error ask_bucket_policy(const struct s3_policy_question *question,
+static enum s3_error ask_bucket_policy(const struct s3_policy_question *question, bool is_foreign,
                                        enum s3_verdict *out_verdict)
 {
-    const struct policy_values *values = question->context;
+    struct policy_values *values = question->context;
     struct context *context = values->context;
     AUTO(s3_policy) policy = NULL;
     *out_verdict = S3_VERDICT_NONE;
@@ -126,11 +141,16 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     struct s3_policy_question asked = *question;
     if (caller_is_known(context)) /* MinIO did not apply the policy to them at all */
         asked.value_in_minio = NULL;
+    asked.owner = account_number_of_owner(values->bucket->owner);
+    asked.is_delegated = values->is_for_other_account = is_foreign;
+    if (is_foreign) /* its statements are not for the caller to see */
+        asked.trace = NULL;
     enum s3_verdict verdict = s3_policy_judge(policy, &asked);
-    if (verdict == S3_VERDICT_ALLOW && !caller_is_known(context) && s3_policy_is_public(policy)) {
+    values->is_for_other_account = false;
+    if (verdict == S3_VERDICT_ALLOW && (is_foreign || !caller_is_known(context)) &&
+        s3_policy_is_public(policy)) {
         uint8_t blocks = 0;
-        TRY(public_access_blocked(values->io, context, values->bucket->id, values->former,
-                                  &blocks));
+        TRY(public_access_blocked(values->io, context, values->bucket, values->former, &blocks));
         if ((blocks & PUBLIC_ACCESS_RESTRICT_BUCKETS) != 0)
             verdict = S3_VERDICT_NONE;
     }
@@ -149,24 +169,31 @@ static enum s3_error decide(const struct s3_policy_question *question,
         *out_decision = (struct decision){.allowed = false};
         return S3_OK;
     }
+    bool is_foreign = decision_is_foreign(context, values->bucket);
     enum s3_verdict of_session = S3_VERDICT_ALLOW;
+    enum s3_verdict of_ceiling = S3_VERDICT_ALLOW;
     enum s3_verdict of_identity = context->is_root ? S3_VERDICT_ALLOW : S3_VERDICT_NONE;
     enum s3_verdict of_bucket = S3_VERDICT_NONE;
     if (context->session_policy != NULL)
         of_session = s3_policy_judge(context->session_policy, question);
-    if (permissions != NULL)
+    if (permissions != NULL) {
         of_identity = permissions_judge_state(permissions, question);
-    TRY(ask_bucket_policy(question, &of_bucket));
+        of_ceiling = permissions_judge_ceiling(permissions, question);
+    }
+    TRY(ask_bucket_policy(question, is_foreign, &of_bucket));
     TRY(values->error);
     struct decision decision = {
         .denied_by = of_session == S3_VERDICT_DENY    ? "a session"
                      : of_identity == S3_VERDICT_DENY ? "an identity-based"
+                     : of_ceiling == S3_VERDICT_DENY  ? "a ceiling"
                      : of_bucket == S3_VERDICT_DENY   ? "a resource-based"
                                                       : NULL,
     };
-    if (decision.denied_by == NULL && of_session == S3_VERDICT_ALLOW) {
+    if (decision.denied_by == NULL && of_session == S3_VERDICT_ALLOW &&
+        of_ceiling == S3_VERDICT_ALLOW && (!is_foreign || of_identity == S3_VERDICT_ALLOW)) {
         const struct version_ref *version = values->details->version;
-        decision.allowed = of_identity == S3_VERDICT_ALLOW || of_bucket == S3_VERDICT_ALLOW;
+        decision.allowed =
+            (!is_foreign && of_identity == S3_VERDICT_ALLOW) || of_bucket == S3_VERDICT_ALLOW;
         if (!decision.allowed && !question->any_key)
             TRY(grants_judge(question, version != NULL ? version : &latest, &decision.allowed));
     }
@@ -254,7 +281,7 @@ enum s3_error decision_refuse(const struct s3_policy_question *question,
     const struct policy_values *values = question->context;
     struct context *context = values->context;
     const char *user = context->user[0] != '\0' ? context->user : context->access_key;
-    if (user[0] == '\0')
+    if (user[0] == '\0' || decision_is_foreign(context, values->bucket))
         return decision_refuse_anonymous(context, question->action);
     if (decision->is_waiting)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,

@@ -2,7 +2,10 @@
  *
  * An explicit Deny in any policy refuses it. Otherwise it is allowed for root, and for others if an
  * identity-based policy, the bucket policy or an ACL allows it. Temporary credentials also need an
- * Allow in their session policy. Root can always read, change and delete the bucket policy. */
+ * Allow in their session policy. Root can always read, change and delete the bucket policy.
+ *
+ * In a bucket of another account, a user needs an Allow both from its own policies and from the
+ * bucket (I740). A team's ceiling limits its users like a session policy. */
 #pragma once
 #include "policy_values.h"
 
@@ -11,6 +14,9 @@ struct decision {
     const char *denied_by; /* the kind of policy with an explicit Deny, or NULL */
     bool is_waiting;       /* only a former state refuses it (former_access.h) */
 };
+
+/* Whether the caller is a user, and the bucket belongs to another account. */
+bool decision_is_foreign(const struct context *context, const struct bucket *bucket);
 
 /* Root in a bucket without a policy: most requests, and nothing needs to be evaluated. */
 bool decision_is_foregone(const struct context *context, const struct bucket *bucket);

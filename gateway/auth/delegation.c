@@ -245,7 +245,9 @@ enum s3_error delegation_change_key(struct io *io, struct meta_client *meta,
 {
     struct policy_rules rules = {0};
     TRY(delegation_check_key(io, delegation, change, failure));
-    TRY(s3_error_from(policy_rules_find(io, meta, &rules), "policy dialect"));
+    TRY(s3_error_from(
+        policy_rules_find(io, meta, account_prefix(slice_of_text(change->user)).bytes > 0, &rules),
+        "policy dialect"));
     if (json_object_get(changes, "maker") != NULL)
         TRY(delegation_check_lasting(delegation, "detach a key from its maker", failure));
     TRY(check_public_key(change, options, changes, failure));

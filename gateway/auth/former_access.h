@@ -1,5 +1,6 @@
 /* What the former values of meta/access_history.h allow. Root is exempt from them. */
 #pragma once
+#include "gateway/account.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/key_options.h"
 #include "gateway/permissions.h"
@@ -29,6 +30,15 @@ struct access_view access_view_since(struct io *io, const struct context *contex
 /* Like meta_access_find. */
 enum err access_view_find(struct access_view *view, enum access_kind kind, struct slice name,
                           struct bytes *out_value);
+/* The same for what `account` calls `name`. */
+enum err access_view_find_in(struct access_view *view, const struct account_id *account,
+                             enum access_kind kind, struct slice name, struct bytes *out_value);
+/* Like account_find. `out_record` may be NULL. */
+enum err access_view_team(struct access_view *view, struct slice name,
+                          struct account_id *out_account, json_t **out_record);
+/* Like account_load. */
+enum err access_view_account(struct access_view *view, const struct account_id *account,
+                             json_t **out_record);
 /* Like cluster_dialect_find. */
 enum err access_view_dialect(struct access_view *view, enum cluster_dialect *out_dialect);
 /* Move on to `next`. False: there is none, so the view has shown the present. */
@@ -44,10 +54,14 @@ enum err permissions_load(struct access_view view, struct slice user, uint64_t u
 /* Like permissions_judge, without the former states. */
 enum s3_verdict permissions_judge_state(const struct permissions *permissions,
                                         const struct s3_policy_question *question);
+/* The verdict of the account's ceiling in that state; an Allow if it has none. */
+enum s3_verdict permissions_judge_ceiling(const struct permissions *permissions,
+                                          const struct s3_policy_question *question);
 /* The state before that of `permissions`, which ended at *out_end. NULL: none is in force. */
 const struct permissions *permissions_former(const struct permissions *permissions,
                                              struct access_moment *out_end);
-/* Whether every former state of a local user has admitted this subject of a web identity. */
+/* Whether every former state of a local user has admitted this subject of a web identity, and every
+ * one of a role has had its present trust policy. */
 bool permissions_formerly_admit(const struct permissions *permissions, const char *subject);
 
 /* Add the former limits of a user's key, and those of its makers. */

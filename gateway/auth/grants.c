@@ -1,6 +1,8 @@
 /* See grants.h. */
 #include "grants.h"
 
+#include "base/mem.h"
+#include "decision.h"
 #include "gateway/access_edit.h"
 #include "policy_values.h"
 #include "public_access.h"
@@ -119,10 +121,14 @@ static enum s3_error find_grantee(struct io *io, const struct context *context, 
 static enum s3_error bind_users(struct io *io, struct context *context, struct acl *acl,
                                 struct slice owner)
 {
+    AUTO_STRING owner_text = slice_to_text(owner);
+    struct account_id account = account_of_owner(owner_text);
     for (struct acl_grant *grant = acl->grants; grant < acl->grants + acl->count; grant++) {
         bool exists = true;
         grant->incarnation = 0;
-        if (names_user(grant, owner))
+        if (names_user(grant, owner)) /* only a bucket policy admits another account */
+            exists = slice_equal_text(account_prefix(grant->id), account.name);
+        if (names_user(grant, owner) && exists)
             TRY(find_grantee(io, context, grant->id, &exists, &grant->incarnation));
         if (!exists)
             return s3_fail_argument(&context->failure, "CanonicalUser/ID", grant->id, "Invalid id");
@@ -169,18 +175,18 @@ static enum s3_error require_acls(struct io *io, struct context *context)
 
 /* Everybody whom it names exists, and the bucket may be as open as it says. */
 static enum s3_error take(struct io *io, struct context *context, struct acl *acl,
-                          struct bytes *out)
+                          struct slice owner, struct bytes *out)
 {
-    struct slice owner = slice_of_text(context->bucket.owner);
     uint8_t blocks = 0;
     TRY(bind_users(io, context, acl, owner));
     acl_encode(out, acl, owner);
     if (!acl_is_public(acl))
         return S3_OK;
-    TRY(public_access_blocks(io, context, context->bucket.id, &blocks));
+    TRY(public_access_blocks(io, context, &context->bucket, &blocks));
     if ((blocks & PUBLIC_ACCESS_BLOCK_ACLS) != 0)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
-                           "Public ACLs are blocked by the bucket's BlockPublicAcls setting.");
+                           "Public ACLs are blocked by the BlockPublicAcls setting of the bucket "
+                           "or its account.");
     return S3_OK;
 }
 
@@ -194,7 +200,7 @@ enum s3_error grants_of_headers(struct io *io, struct context *context, bool of_
     TRY(require_acls(io, context));
     TRY(grants_parse_headers(context, of_bucket, slice_of_text(context->bucket.owner),
                              &context->failure, &acl));
-    return take(io, context, &acl, out);
+    return take(io, context, &acl, slice_of_text(context->bucket.owner), out);
 }
 
 enum s3_error grants_of_new_bucket(struct io *io, struct context *context, struct slice owner,
@@ -212,9 +218,7 @@ enum s3_error grants_of_new_bucket(struct io *io, struct context *context, struc
         s3_failure_summarize(&context->failure, slice_of_text(s3_error_message(error)));
         return error;
     }
-    TRY(bind_users(io, context, &acl, owner));
-    acl_encode(out, &acl, owner);
-    return S3_OK;
+    return take(io, context, &acl, owner, out);
 }
 
 enum s3_error grants_of_body(struct io *io, struct context *context,
@@ -228,7 +232,7 @@ enum s3_error grants_of_body(struct io *io, struct context *context,
     TRY(acl_of_body(policy, &context->failure, &acl));
     if (!acl_is_private(&acl, slice_of_text(context->bucket.owner)))
         TRY(require_acls(io, context));
-    return take(io, context, &acl, out);
+    return take(io, context, &acl, slice_of_text(context->bucket.owner), out);
 }
 
 enum s3_error grants_of_replica(struct io *io, struct context *context, struct bytes *encoded)
@@ -240,7 +244,7 @@ enum s3_error grants_of_replica(struct io *io, struct context *context, struct b
     TRY(s3_error_from(acl_decode(bytes_slice(encoded), slice_of_text(context->bucket.owner), &acl),
                       "ACL"));
     TRY(require_acls(io, context));
-    TRY(take(io, context, &acl, &bound));
+    TRY(take(io, context, &acl, slice_of_text(context->bucket.owner), &bound));
     bytes_clear(encoded);
     bytes_append(encoded, bytes_slice(&bound));
     return S3_OK;
@@ -311,7 +315,7 @@ enum s3_error grants_in_effect(struct io *io, struct context *context, const str
     TRY(ownership_find(io, context, bucket->id, &ownership));
     if (ownership == OWNERSHIP_ENFORCED)
         return S3_OK;
-    TRY(public_access_blocks(io, context, bucket->id, &blocks));
+    TRY(public_access_blocks(io, context, bucket, &blocks));
     TRY(s3_error_from(acl_decode(encoded, owner, &acl), "ACL"));
     uint32_t kept = 0;
     for (uint32_t i = 0; i < acl.count; i++) {
@@ -345,10 +349,12 @@ enum s3_error grants_judge(const struct s3_policy_question *question,
         ownership = (enum ownership)former->data[0];
     if (ownership == OWNERSHIP_ENFORCED)
         return S3_OK;
-    TRY(public_access_blocked(values->io, values->context, bucket->id, values->former, &blocks));
+    TRY(public_access_blocked(values->io, values->context, bucket, values->former, &blocks));
     const struct permissions *user = values->context->permissions;
     struct acl_asker asker = {
-        .id = question->user,
+        /* "Authenticated users" are those of the bucket's account. */
+        .id = slice_of_text(decision_is_foreign(values->context, bucket) ? ""
+                                                                         : values->context->user),
         .incarnation = user != NULL ? permissions_incarnation(user) : 0,
         .ignores_groups = (blocks & PUBLIC_ACCESS_IGNORE_ACLS) != 0,
     };

@@ -146,7 +146,8 @@ static enum err add_claimed_policies(struct io *io, struct mapping *mapping)
         /* Shale creates this policy itself, so no operator has meant it for a claim. */
         if (strcmp(name, ROOT_SERVICE_ACCOUNTS_USER) == 0)
             continue;
-        enum err err = permissions_provide_policy(io, mapping->meta, slice_of_text(name));
+        enum err err =
+            permissions_provide_policy(io, mapping->meta, &DEFAULT_ACCOUNT, slice_of_text(name));
         if (err == OK)
             grant_add(mapping->grant, "policies", name);
         else if (err != ERR_NOT_FOUND)

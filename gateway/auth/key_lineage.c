@@ -193,6 +193,7 @@ static enum err describe(struct io *io, struct meta_client *meta, const struct i
         (void)json_object_set_new(description, "disabled", json_true());
     if (limits.expires_ms != 0)
         (void)json_object_set_new(description, "expires", key_options_time(limits.expires_ms));
+    (void)json_object_del(description, "self_named");
     json_t *policy = json_object_get(description, "policy");
     if (strcmp(text_of(policy, S3_POLICY_DIALECT), "aws") != 0)
         (void)json_object_del(policy, S3_POLICY_DIALECT); /* as its author wrote it */

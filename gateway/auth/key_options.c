@@ -52,6 +52,7 @@ enum err key_limits_narrow(struct key_limits *limits, const json_t *options)
         (document != NULL && parse_policy(limits->policies, document, &policy) != S3_OK))
         return FAIL(ERR_CORRUPT, "cannot parse the expiry or the policy of a key");
     limits->disabled = limits->disabled || json_is_true(json_object_get(options, "disabled"));
+    limits->is_self_named |= json_is_true(json_object_get(options, "self_named"));
     if (expires_ms != 0 && (limits->expires_ms == 0 || expires_ms < limits->expires_ms))
         limits->expires_ms = expires_ms;
     if (policy != NULL)

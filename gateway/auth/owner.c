@@ -1,7 +1,9 @@
 /* See owner.h. */
 #include "owner.h"
 
+#include "base/mem.h"
 #include "base/text.h"
+#include "caller.h"
 #include "gateway/bucket.h"
 #include "gateway/permissions.h"
 
@@ -23,6 +25,10 @@ struct owner owner_of_key(const struct gateway *gateway, struct slice key)
 
 struct owner owner_of_request(const struct context *context)
 {
+    if (account_is_team(caller_account(context))) {
+        AUTO_STRING of_team = account_owner(caller_account(context));
+        return owner_of_key(context->gateway, slice_of_text(of_team));
+    }
     const char *key = context->permissions != NULL ? permissions_root_key(context->permissions)
                                                    : context->long_term_key;
     return owner_of_key(context->gateway, slice_of_text(key));
@@ -30,8 +36,9 @@ struct owner owner_of_request(const struct context *context)
 
 bool owner_has(const struct context *context, const struct bucket *bucket)
 {
-    return context->is_root ||
-           !slice_starts_with(slice_of_text(bucket->owner), SLICE_LITERAL(TENANT_OWNER_PREFIX));
+    return account_owns(caller_account(context), bucket) &&
+           (context->is_root ||
+            !slice_starts_with(slice_of_text(bucket->owner), SLICE_LITERAL(TENANT_OWNER_PREFIX)));
 }
 
 void owner_element(struct xml_writer *xml, const char *name, const char *id)

@@ -12,6 +12,7 @@
 #include "s3/json_fields.h"
 #include "s3/json_footprint.h"
 #include "s3/minio_policy.h"
+#include "s3/policy_admin.h"
 #include "s3/policy_dialect.h"
 #include "s3/uri.h"
 
@@ -33,7 +34,9 @@ struct permissions {
     struct access_moment end;   /* of a former state */
     uint64_t user_id, incarnation;
     struct rate_limits limits;
-    json_t *claims, *subjects;
+    json_t *claims, *subjects, *trust, *tags, *path;
+    struct account_id account;
+    struct s3_policy *ceiling; /* or NULL */
     char root_key[sizeof(((struct identity *)NULL)->access_key)];
     enum cluster_dialect dialect;
     bool is_of_directory_key; /* so it ends unless the directory confirms the account in time */
@@ -58,6 +61,33 @@ struct slice permissions_built_in(struct slice name)
         if (slice_equal_text(name, built_in[i].name))
             return slice_of_text(built_in[i].document);
     return slice_of(NULL, 0);
+}
+
+const char *const PERMISSIONS_MANAGED[] = {"aws:AdministratorAccess",    "aws:AmazonS3FullAccess",
+                                           "aws:AmazonS3ReadOnlyAccess", "aws:IAMFullAccess",
+                                           "aws:IAMReadOnlyAccess",      NULL};
+
+#define MANAGED(actions)                                                                           \
+    "{" S3_POLICY_IAM_MARK "\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\","      \
+    "\"Action\":[" actions "],\"Resource\":\"*\"}]}"
+
+struct slice permissions_managed(struct slice name)
+{
+    static const char *const documents[] = {
+        MANAGED("\"*\",\"admin:*\""),          MANAGED("\"s3:*\""),
+        MANAGED("\"s3:Get*\",\"s3:List*\""),   MANAGED("\"iam:*\""),
+        MANAGED("\"iam:Get*\",\"iam:List*\""),
+    };
+    static_assert(COUNT_OF(documents) + 1 == COUNT_OF(PERMISSIONS_MANAGED));
+    for (size_t i = 0; i < COUNT_OF(documents); i++)
+        if (slice_equal_text(name, PERMISSIONS_MANAGED[i]))
+            return slice_of_text(documents[i]);
+    return slice_of(NULL, 0);
+}
+
+bool permissions_is_built_in(struct slice name)
+{
+    return permissions_built_in(name).data != NULL || permissions_managed(name).data != NULL;
 }
 
 const char *const PERMISSIONS_TEMPLATES[] = {"consoleAdmin", "diagnostics", NULL};
@@ -92,6 +122,10 @@ void permissions_unref(struct permissions *permissions)
     mem_free(permissions->policies);
     json_decref(permissions->claims);
     json_decref(permissions->subjects);
+    json_decref(permissions->trust);
+    json_decref(permissions->tags);
+    json_decref(permissions->path);
+    s3_policy_unref(permissions->ceiling);
     permissions_unref(permissions->former);
     mem_free(permissions);
 }
@@ -101,7 +135,8 @@ size_t permissions_bytes(const struct permissions *permissions)
     enum { POLICY_OVERHEAD_BYTES = sizeof(struct own_policy) + 64 }; /* two allocations */
     size_t bytes = 0;
     for (const struct permissions *one = permissions; one != NULL; one = one->former) {
-        bytes += sizeof *one + json_footprint(one->claims) + json_footprint(one->subjects);
+        bytes += sizeof *one + json_footprint(one->claims) + json_footprint(one->subjects) +
+                 json_footprint(one->trust) + json_footprint(one->tags) + json_footprint(one->path);
         for (uint32_t i = 0; i < one->policy_count; i++) {
             const struct own_policy *own = &one->policies[i];
             bytes += POLICY_OVERHEAD_BYTES + strlen(own->name) + slice_of_text(own->group).bytes;
@@ -119,6 +154,21 @@ bool permissions_depend_on_clock(const struct permissions *permissions)
 const char *permissions_root_key(const struct permissions *permissions)
 {
     return permissions->root_key;
+}
+
+const struct account_id *permissions_account(const struct permissions *permissions)
+{
+    return &permissions->account;
+}
+
+const char *permissions_path(const struct permissions *permissions)
+{
+    return json_is_string(permissions->path) ? json_string_value(permissions->path) : "/";
+}
+
+const json_t *permissions_tags(const struct permissions *permissions)
+{
+    return permissions->tags;
 }
 
 uint64_t permissions_user_id(const struct permissions *permissions)
@@ -198,13 +248,15 @@ static bool is_member(const json_t *user, const json_t *group)
     return matched == NULL;
 }
 
-/* A record as JSON, NULL when there is none or it cannot be read. */
-static enum err read_record(struct access_view *view, enum access_kind kind, struct slice name,
-                            json_t **out_record)
+/* A group of that account, or else a user, as JSON; NULL when there is none or it is unreadable. */
+static enum err read_record(struct access_view *view, const struct account_id *of_group,
+                            struct slice name, json_t **out_record)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
     *out_record = NULL;
-    enum err err = access_view_find(view, kind, name, &value);
+    enum err err = of_group != NULL
+                       ? access_view_find_in(view, of_group, ACCESS_GROUP, name, &value)
+                       : access_view_find(view, ACCESS_USER, name, &value);
     if (err == OK)
         *out_record = json_loadb((const char *)value.data, value.bytes, 0, NULL);
     return err == ERR_NOT_FOUND ? OK : err;
@@ -212,10 +264,15 @@ static enum err read_record(struct access_view *view, enum access_kind kind, str
 
 /* The text of a stored or built-in policy. *out_is_bounded: Shale's built-in policy limits it,
  * because users had that one when the name took on MinIO's meaning. */
-static enum err find_text(struct access_view *view, enum cluster_dialect dialect, struct slice name,
-                          struct bytes *out, bool *out_is_bounded)
+static enum err find_text(struct access_view *view, const struct account_id *account,
+                          enum cluster_dialect dialect, struct slice name, struct bytes *out,
+                          bool *out_is_bounded)
 {
-    enum err err = access_view_find(view, ACCESS_POLICY, name, out);
+    enum err err = access_view_find_in(view, account, ACCESS_POLICY, name, out);
+    if (err == ERR_NOT_FOUND && permissions_managed(name).data != NULL) {
+        bytes_append(out, permissions_managed(name));
+        return OK;
+    }
     if (err != ERR_NOT_FOUND || permissions_built_in(name).data == NULL)
         return err;
     if (dialect == DIALECT_MINIO_LATE) {
@@ -234,14 +291,42 @@ static enum err find_text(struct access_view *view, enum cluster_dialect dialect
     return OK;
 }
 
+/* Takes `policy`. */
+static enum err keep_policy(struct permissions *permissions, struct s3_policy *policy,
+                            struct slice name, const char *group)
+{
+    if (permissions->policy_count == PERMISSIONS_POLICIES_MAX) {
+        s3_policy_unref(policy);
+        return FAIL(ERR_LIMIT, "too many policies for one user");
+    }
+    ARRAY_RESIZE(permissions->policies, permissions->policy_count + 1);
+    permissions->policies[permissions->policy_count++] = (struct own_policy){
+        .policy = policy,
+        .name = slice_to_text(name),
+        .group = group != NULL ? mem_format("%s", group) : NULL,
+    };
+    return OK;
+}
+
+/* A document that is part of a record has no mark, and always the meaning of IAM. */
+static enum err compile_part(const struct access_view *view, const json_t *document,
+                             struct s3_policy **out_policy)
+{
+    AUTO_STRING text = json_dumps(document, JSON_COMPACT);
+    AUTO_STRING marked = mem_format("{" S3_POLICY_IAM_MARK "%s", text != NULL ? text + 1 : "");
+    return access_cache_policy(view->policies, slice_of_text(marked), slice_of(NULL, 0),
+                               out_policy) == S3_OK
+               ? OK
+               : FAIL(ERR_CORRUPT, "cannot parse an inline policy or a ceiling");
+}
+
 static enum err add_policy(struct access_view *view, struct slice name, const char *group,
                            struct permissions *permissions)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    if (permissions->policy_count == PERMISSIONS_POLICIES_MAX)
-        return FAIL(ERR_LIMIT, "too many policies for one user");
     bool is_bounded = false;
-    enum err err = find_text(view, permissions->dialect, name, &value, &is_bounded);
+    enum err err =
+        find_text(view, &permissions->account, permissions->dialect, name, &value, &is_bounded);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     AUTO(s3_policy) boundary = NULL;
@@ -250,13 +335,9 @@ static enum err add_policy(struct access_view *view, struct slice name, const ch
     if ((is_bounded && access_cache_policy(view->policies, limit, no_bucket, &boundary) != S3_OK) ||
         access_cache_policy(view->policies, bytes_slice(&value), no_bucket, &policy) != S3_OK)
         return FAIL(ERR_CORRUPT, "cannot parse the stored policy name=%.*s", SLICE_PRINT(name));
-    ARRAY_RESIZE(permissions->policies, permissions->policy_count + 1);
-    permissions->policies[permissions->policy_count++] = (struct own_policy){
-        .policy = is_bounded ? s3_policy_bounded(policy, TAKE(boundary)) : TAKE(policy),
-        .name = slice_to_text(name),
-        .group = group != NULL ? mem_format("%s", group) : NULL,
-    };
-    return OK;
+    return keep_policy(permissions,
+                       is_bounded ? s3_policy_bounded(policy, TAKE(boundary)) : TAKE(policy), name,
+                       group);
 }
 
 static enum err add_policies(struct access_view *view, const json_t *record, const char *group,
@@ -267,6 +348,14 @@ static enum err add_policies(struct access_view *view, const json_t *record, con
         const json_t *name = json_array_get(names, i);
         if (json_is_string(name))
             TRY(add_policy(view, slice_of_text(json_string_value(name)), group, permissions));
+    }
+    const char *name = NULL;
+    json_t *document = NULL;
+    json_object_foreach(json_object_get(record, "inline"), name, document)
+    {
+        struct s3_policy *policy = NULL;
+        TRY(compile_part(view, document, &policy));
+        TRY(keep_policy(permissions, policy, slice_of_text(name), group));
     }
     return OK;
 }
@@ -280,7 +369,8 @@ static enum err add_groups(struct access_view *view, const json_t *user,
         json_auto_t *group = NULL;
         if (!json_is_string(name))
             continue;
-        TRY(read_record(view, ACCESS_GROUP, slice_of_text(json_string_value(name)), &group));
+        TRY(read_record(view, &permissions->account, slice_of_text(json_string_value(name)),
+                        &group));
         if (!is_member(user, group))
             continue;
         if (!json_is_true(json_object_get(group, "disabled")))
@@ -291,13 +381,24 @@ static enum err add_groups(struct access_view *view, const json_t *user,
     return OK;
 }
 
+/* A team has Amazon's dialect. ERR_NOT_FOUND: it has been removed. */
+static enum err add_account(struct access_view *view, struct slice user,
+                            struct permissions *permissions)
+{
+    json_auto_t *team = NULL;
+    if (account_prefix(user).bytes == 0)
+        return access_view_dialect(view, &permissions->dialect);
+    TRY(access_view_team(view, account_prefix(user), &permissions->account, &team));
+    const json_t *ceiling = json_object_get(team, "ceiling");
+    return ceiling != NULL ? compile_part(view, ceiling, &permissions->ceiling) : OK;
+}
+
 static enum err load(struct access_view *view, const json_t *user, struct permissions *permissions)
 {
     struct identity root;
     TRY(meta_identity_root(view->io, view->meta, &root));
     memcpy(permissions->root_key, root.access_key, sizeof permissions->root_key);
     explicit_bzero(&root, sizeof root);
-    TRY(access_view_dialect(view, &permissions->dialect));
     TRY(add_policies(view, user, NULL, permissions));
     return add_groups(view, user, permissions);
 }
@@ -305,7 +406,7 @@ static enum err load(struct access_view *view, const json_t *user, struct permis
 /* ERR_NOT_FOUND: nobody of that name may do anything. */
 static enum err find_user(struct access_view *view, struct slice user, json_t **out_record)
 {
-    TRY(read_record(view, ACCESS_USER, user, out_record));
+    TRY(read_record(view, NULL, user, out_record));
     if (*out_record != NULL && !json_is_true(json_object_get(*out_record, "disabled")))
         return OK;
     json_decref(TAKE(*out_record));
@@ -325,7 +426,7 @@ enum err permissions_check_user(struct io *io, struct meta_client *meta, struct 
                                 uint64_t user_id, bool *out_is_enabled)
 {
     json_auto_t *record = NULL;
-    TRY(read_record(&ACCESS_NOW(io, meta), ACCESS_USER, user, &record));
+    TRY(read_record(&ACCESS_NOW(io, meta), NULL, user, &record));
     bool is_lasting = directory_keys_login(record, user_id) != NULL;
     if (record == NULL || (!is_lasting && id_of(grant_of(record, user_id)) != user_id))
         return FAIL(ERR_NOT_FOUND, "the user was removed user=%.*s", SLICE_PRINT(user));
@@ -346,12 +447,17 @@ static enum err load_state(struct access_view *view, struct slice user, uint64_t
     AUTO(permissions) permissions = mem_new(struct permissions);
     *permissions = (struct permissions){.reference_count = 1,
                                         .user_id = id_of(grant),
+                                        .account = DEFAULT_ACCOUNT,
                                         .incarnation = number_of(record, "incarnation"),
                                         .limits = permissions_limits_in(record),
                                         .is_of_directory_key = lasting != NULL};
     permissions->claims =
         is_external_user_name(user) ? json_incref(json_object_get(grant, "claims")) : json_object();
     permissions->subjects = json_incref(json_object_get(record, "subjects"));
+    permissions->trust = json_incref(json_object_get(record, "trust"));
+    permissions->tags = json_incref(json_object_get(record, "tags"));
+    permissions->path = json_incref(json_object_get(record, "path"));
+    TRY(add_account(view, user, permissions));
     TRY(load(view, grant, permissions));
     *out_permissions = TAKE(permissions);
     return OK;
@@ -385,8 +491,12 @@ enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct
                                  struct bytes *out_text)
 {
     enum cluster_dialect dialect = DIALECT_UNSET;
-    TRY(cluster_dialect_find(io, meta, &dialect));
-    enum err err = find_text(&ACCESS_NOW(io, meta), dialect, name, out_text, &(bool){false});
+    struct account_id account;
+    TRY(account_of_name(io, meta, name, &account));
+    if (!account_is_team(&account))
+        TRY(cluster_dialect_find(io, meta, &dialect));
+    enum err err = find_text(&ACCESS_NOW(io, meta), &account, dialect,
+                             account_local_name(&account, name), out_text, &(bool){false});
     if (err != ERR_NOT_FOUND || permissions_template(name).data == NULL)
         return err;
     /* These mean the same in both dialects, and need no mark. */
@@ -395,15 +505,16 @@ enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct
     return OK;
 }
 
-enum err permissions_provide_policy(struct io *io, struct meta_client *meta, struct slice name)
+enum err permissions_provide_policy(struct io *io, struct meta_client *meta,
+                                    const struct account_id *account, struct slice name)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
     if (!permissions_policy_name_is_valid(name))
         return ERR_NOT_FOUND;
-    if (permissions_built_in(name).data != NULL)
+    if (permissions_is_built_in(name))
         return OK;
-    enum err err = meta_access_find(io, meta, ACCESS_POLICY, name, &value);
-    if (err != ERR_NOT_FOUND || permissions_template(name).data == NULL)
+    enum err err = access_view_find_in(&ACCESS_NOW(io, meta), account, ACCESS_POLICY, name, &value);
+    if (err != ERR_NOT_FOUND || permissions_template(name).data == NULL || account_is_team(account))
         return err;
     TRY(permissions_find_policy(io, meta, name, &value));
     err =
@@ -425,10 +536,24 @@ enum s3_verdict permissions_judge_state(const struct permissions *permissions,
     return verdict;
 }
 
+/* "*" allows no admin action, but a ceiling that has it is meant to leave those to the team. */
+enum s3_verdict permissions_judge_ceiling(const struct permissions *permissions,
+                                          const struct s3_policy_question *question)
+{
+    if (permissions->ceiling == NULL)
+        return S3_VERDICT_ALLOW;
+    enum s3_verdict verdict = s3_policy_judge(permissions->ceiling, question);
+    return verdict == S3_VERDICT_NONE && s3_admin_action_is_for_teams(question->action)
+               ? S3_VERDICT_ALLOW
+               : verdict;
+}
+
 enum s3_verdict permissions_judge(const struct permissions *permissions,
                                   const struct s3_policy_question *question)
 {
-    enum s3_verdict verdict = permissions_judge_state(permissions, question);
+    enum s3_verdict verdict = permissions_judge_ceiling(permissions, question) == S3_VERDICT_DENY
+                                  ? S3_VERDICT_DENY
+                                  : permissions_judge_state(permissions, question);
     if (permissions->former == NULL || verdict == S3_VERDICT_DENY)
         return verdict;
     enum s3_verdict former = permissions_judge(permissions->former, question);
@@ -447,7 +572,8 @@ const struct permissions *permissions_former(const struct permissions *permissio
 bool permissions_formerly_admit(const struct permissions *permissions, const char *subject)
 {
     for (const struct permissions *one = permissions->former; one != NULL; one = one->former) {
-        if (!subjects_admit(one->subjects, subject))
+        if (permissions->trust != NULL ? !json_equal(one->trust, permissions->trust)
+                                       : !subjects_admit(one->subjects, subject))
             return false;
     }
     return true;
@@ -489,6 +615,12 @@ bool permissions_name_is_valid(struct slice name)
         if (!isalnum(name.data[i]) && (name.data[i] == 0 || strchr("._@+=-", name.data[i]) == NULL))
             return false;
     return name.bytes > 0 && name.bytes <= PERMISSIONS_NAME_BYTES_MAX;
+}
+
+bool permissions_user_name_is_valid(struct slice name)
+{
+    size_t prefix_bytes = account_prefix(name).bytes;
+    return permissions_name_is_valid(slice_skip(name, prefix_bytes > 0 ? prefix_bytes + 1 : 0));
 }
 
 /* Lists of names are split at commas and trimmed. */

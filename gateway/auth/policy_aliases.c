@@ -246,6 +246,10 @@ static void add_identities(const struct context *context, enum s3_key_source sou
         add(out, slice_of_text(context->access_key));
         if (context->long_term_key[0] != '\0')
             add(out, slice_of_text(context->long_term_key));
+        if (context->permissions != NULL) {
+            bytes_append_format(out, IAM_USER_ID_FORMAT, context->user_id);
+            end_alias(out);
+        }
         if (role.bytes > 0 && context->session.name[0] == '\0') { /* matches ROLE:* */
             bytes_append(out, role);
             add(out, SLICE_LITERAL(":"));
@@ -258,7 +262,8 @@ static void add_identities(const struct context *context, enum s3_key_source sou
         end_alias(out);
         caller_append_role_arn(context, out);
         end_alias(out);
-        caller_append_session_arn(role, slice_of_text(context->session.name), out);
+        caller_append_session_arn(caller_account(context), role,
+                                  slice_of_text(context->session.name), out);
         end_alias(out);
     }
 }

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "bucket_region.h"
 #include "caller.h"
+#include "gateway/permissions.h"
 #include "policy_claims.h"
 #include "s3/date.h"
 #include "s3/tagging.h"
@@ -258,6 +259,13 @@ static const char *principal_type(const struct context *context)
     return context->is_root ? "Account" : caller_is_known(context) ? "User" : "Anonymous";
 }
 
+static struct slice principal_tag(const struct context *context, struct slice key)
+{
+    const json_t *tags =
+        context->permissions != NULL ? permissions_tags(context->permissions) : NULL;
+    return optional(json_string_value(json_object_getn(tags, (const char *)key.data, key.bytes)));
+}
+
 /* The fields of a form replace its headers, but these still describe the client. */
 static struct slice client_header(const struct context *context, const char *name)
 {
@@ -473,7 +481,9 @@ static struct slice first_value(struct policy_values *values, const struct s3_po
     case S3_KEY_OBJECT_CREATION:
         return optional(creates_object(s3_request_operation(context->request)) ? "true" : "false");
     case S3_KEY_PRINCIPAL_ACCOUNT:
-        return optional(caller_is_known(context) ? S3_ACCOUNT_ID : NULL);
+        return optional(caller_is_known(context) ? caller_account(context)->number : NULL);
+    case S3_KEY_PRINCIPAL_TAG:
+        return principal_tag(context, slice_skip(name, slice_find(name, '/') + 1));
     case S3_KEY_PRINCIPAL_TYPE:
         return optional(principal_type(context));
     case S3_KEY_REFERER:
@@ -485,7 +495,8 @@ static struct slice first_value(struct policy_values *values, const struct s3_po
     case S3_KEY_REQUEST_TAG_KEYS:
         return request_tag_key(values, 0);
     case S3_KEY_RESOURCE_ACCOUNT:
-        return SLICE_LITERAL(S3_ACCOUNT_ID);
+        return values->bucket->id != 0 ? account_number_of_owner(values->bucket->owner)
+                                       : slice_of_text(caller_account(context)->number);
     case S3_KEY_SECURE_TRANSPORT:
         return optional(context->exchange->head.tls ? "true" : "false");
     case S3_KEY_SIGNATURE_VERSION:
@@ -497,7 +508,9 @@ static struct slice first_value(struct policy_values *values, const struct s3_po
     case S3_KEY_USER_AGENT:
         return client_header(context, "user-agent");
     case S3_KEY_USER_NAME:
-        return optional(context->user);
+        /* In another account the name would be taken for that of one of its own users. */
+        return context->user[0] == '\0' || values->is_for_other_account ? ABSENT
+                                                                        : caller_name(context);
     }
     return ABSENT;
 }
@@ -514,6 +527,9 @@ const struct s3_policy_key *policy_values_key(struct policy_values *values, stru
 bool policy_value(void *context, struct slice name, uint32_t index, struct slice *out_value)
 {
     struct policy_values *values = context;
+    const struct request_details *details = values->details;
+    if (details->value != NULL && details->value(details->value_context, name, index, out_value))
+        return true;
     const struct s3_policy_key *key = policy_values_key(values, name);
     if (key == NULL)
         return false;

@@ -30,6 +30,8 @@ struct request_details {
     struct slice if_match; /* of one entry of DeleteObjects */
     const struct role_request *role;
     const struct object *renamed; /* to this key; it supplies the keys of the new version */
+    s3_policy_value_fn *value;    /* for the keys of another service, which go first; or NULL */
+    void *value_context;
 };
 
 /* A listing that is only considered, to decide whether the caller could make it. */
@@ -52,6 +54,7 @@ struct policy_values {
     /* An upload does not record headers that had no effect. These stand for them in its parts. */
     const char *assumed_acl, *assumed_storage_class;
     struct former_bucket former; /* replaces the access settings of `bucket`; zero: none */
+    bool is_for_other_account;   /* a policy of another account than the caller's is being judged */
 
     unsigned keys_used;      /* the groups that conditions have asked for */
     bool has_tested_address; /* one of them is about aws:SourceIp */

@@ -3,6 +3,7 @@
 
 #include "access.h"
 #include "base/mem.h"
+#include "caller.h"
 #include "former_access.h"
 #include "gateway/permissions.h"
 #include "meta/access_history.h"
@@ -195,6 +196,11 @@ bool principal_is_limited(const struct principal *principal)
 const char *principal_user(const struct principal *principal)
 {
     return principal->context.user;
+}
+
+const struct account_id *principal_account(const struct principal *principal)
+{
+    return principal != NULL ? caller_account(&principal->context) : &DEFAULT_ACCOUNT;
 }
 
 uint64_t principal_user_id(const struct principal *principal)

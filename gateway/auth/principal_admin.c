@@ -2,6 +2,7 @@
 #include "principal_private.h"
 
 #include "access.h"
+#include "caller.h"
 #include "gateway/site_key.h"
 #include "s3/admin_request.h"
 
@@ -17,6 +18,10 @@ static enum s3_error authenticate(struct io *io, struct context *context, bool a
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "An admin request must be signed with an empty region.");
     TRY(accepts_site ? access_authenticate_or_site(io, context) : access_authenticate(io, context));
+    if (account_is_team(caller_account(context)))
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "MinIO's admin protocol has no accounts; use the IAM API, shale admin "
+                           "or the console.");
     if (s3_request_payload(context->request)->mode != S3_PAYLOAD_SIGNED)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "An admin request must sign the SHA-256 of its body.");

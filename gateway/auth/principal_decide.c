@@ -132,6 +132,8 @@ enum s3_error principal_decide(struct io *io, struct principal *principal,
     TRY(decision_make(&asked, &decision));
     if (decision.allowed && principal->is_waiting)
         decision = (struct decision){.is_waiting = true};
+    if (decision_is_foreign(context, &bucket) && !trace.denies) /* as in decision_refuse */
+        decision.denied_by = NULL;
     *out_decision = explain(context, &decision, &trace);
     return S3_OK;
 }
@@ -168,7 +170,7 @@ enum s3_error principal_find_public_cause(struct io *io, struct principal *princ
         TRY(access_bucket_policy(io, context, bucket, &policy));
     bool by_policy = policy != NULL && s3_policy_is_public(policy);
     if (by_policy)
-        TRY(public_access_blocks(io, context, bucket->id, &blocks));
+        TRY(public_access_blocks(io, context, bucket, &blocks));
     by_policy &= (blocks & PUBLIC_ACCESS_RESTRICT_BUCKETS) == 0;
     if (!by_policy)
         TRY(has_public_acl(io, context, bucket, &by_acl));

@@ -1,7 +1,10 @@
 /* See rate_check.h. */
 #include "rate_check.h"
 
+#include "access_records.h"
 #include "base/hash.h"
+#include "caller.h"
+#include "former_access.h"
 #include "gateway/permissions.h"
 #include "reauthorize.h"
 
@@ -24,10 +27,22 @@ enum s3_error rate_check_result(struct context *context)
                        context->rates->refusal);
 }
 
-static void find_subjects(const struct context *context, const struct bucket *bucket,
-                          struct rate_subject out[RATE_SCOPE_COUNT])
+/* That of the bucket, so that its public and shared use counts, or else the caller's. */
+static struct account_id team_of(const struct context *context, const struct bucket *bucket)
 {
-    out[RATE_BUCKET] = out[RATE_USER] = (struct rate_subject){0};
+    return bucket != NULL && !account_owns(&DEFAULT_ACCOUNT, bucket)
+               ? account_of_owner(bucket->owner)
+               : *caller_account(context);
+}
+
+/* The limits of `team` are left to the caller. */
+static void find_subjects(const struct context *context, const struct bucket *bucket,
+                          const struct account_id *team, struct rate_subject out[RATE_SCOPE_COUNT])
+{
+    out[RATE_BUCKET] = out[RATE_USER] = out[RATE_TEAM] = (struct rate_subject){0};
+    if (account_is_team(team))
+        out[RATE_TEAM] =
+            (struct rate_subject){hash64_of(slice_of_text(team->number)), .name = team->name};
     if (bucket != NULL)
         out[RATE_BUCKET] = (struct rate_subject){bucket->id, bucket->limits, bucket->name};
     if (context->permissions != NULL) /* by name, because an external user has several ids */
@@ -36,13 +51,24 @@ static void find_subjects(const struct context *context, const struct bucket *bu
                                   permissions_limits(context->permissions), context->user};
 }
 
+static bool is_new_team(const struct context *context, const struct rate_subject *team)
+{
+    return team->id != 0 && team->id != context->rates->ids[RATE_TEAM];
+}
+
 static enum s3_error check(struct io *io, struct context *context, const struct bucket *bucket,
                            bool *out_is_reloaded)
 {
     if (context->rates == NULL)
         return S3_OK;
     struct rate_subject subjects[RATE_SCOPE_COUNT];
-    find_subjects(context, bucket, subjects);
+    struct account_id team = team_of(context, bucket);
+    const struct account_record *account = NULL;
+    find_subjects(context, bucket, &team, subjects);
+    if (is_new_team(context, &subjects[RATE_TEAM])) {
+        TRY(account_record_find(io, context, &team, &account));
+        subjects[RATE_TEAM].limits = permissions_limits_in(account->settings);
+    }
     uint64_t waited_ns = context->rates->waited_ns;
     if (!rate_usage_admit(io, context->rates, subjects))
         return rate_check_result(context);
@@ -68,8 +94,10 @@ enum s3_error rate_check_user(struct io *io, struct context *context)
 bool rate_check_may_wait(const struct context *context)
 {
     struct rate_subject subjects[RATE_SCOPE_COUNT];
-    find_subjects(context, &context->bucket, subjects);
-    return context->rates != NULL && rate_usage_may_wait(context->rates, subjects);
+    struct account_id team = team_of(context, &context->bucket);
+    find_subjects(context, &context->bucket, &team, subjects);
+    return context->rates != NULL && (is_new_team(context, &subjects[RATE_TEAM]) ||
+                                      rate_usage_may_wait(context->rates, subjects));
 }
 
 enum err rate_check_look_up(struct io *io, void *meta, enum rate_scope scope,
@@ -78,6 +106,12 @@ enum err rate_check_look_up(struct io *io, void *meta, enum rate_scope scope,
     struct slice name = slice_of_text(subject->name);
     if (scope == RATE_USER)
         return permissions_find_limits(io, meta, name, &subject->limits);
+    if (scope == RATE_TEAM) {
+        json_auto_t *record = NULL;
+        TRY(access_view_team(&ACCESS_NOW(io, meta), name, &(struct account_id){0}, &record));
+        subject->limits = permissions_limits_in(record);
+        return OK;
+    }
     struct bucket bucket;
     TRY(meta_bucket_find(io, meta, name, &bucket));
     if (bucket.id != subject->id)

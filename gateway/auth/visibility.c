@@ -157,15 +157,20 @@ enum s3_error bucket_filter_init(struct io *io, struct context *context,
         decision_question(&values, s3_operation_policy(S3_OP_LIST_BUCKETS)->action);
     TRY(decision_make(&question, &decision));
     *out_filter = (struct bucket_filter){.shows_all = decision.allowed};
+    bool is_team = account_is_team(caller_account(context));
+    if (is_team)
+        account_select_buckets(caller_account(context), &out_filter->terms);
     if (decision.allowed)
         return S3_OK;
     enum cluster_dialect dialect = DIALECT_UNSET;
-    TRY(s3_error_from(cluster_dialect_find(io, context->gateway->options.meta, &dialect),
-                      "policy dialect"));
+    if (!is_team)
+        TRY(s3_error_from(cluster_dialect_find(io, context->gateway->options.meta, &dialect),
+                          "policy dialect"));
     /* MinIO filters the list after an explicit Deny too. */
     if (decision.denied_by != NULL && dialect != DIALECT_MINIO)
         return decision_refuse(&question, &decision);
-    name_candidates(context, &out_filter->terms);
+    if (!is_team)
+        name_candidates(context, &out_filter->terms);
     /* With a late dialect both rules must hold, so that users from before it see no new names. */
     out_filter->follows_minio = dialect_is_minio(dialect);
     out_filter->follows_shale = dialect != DIALECT_MINIO;
@@ -184,15 +189,16 @@ struct bucket_iterator bucket_filter_iterator(const struct context *context,
                                               const struct bucket_filter *filter,
                                               struct slice prefix, struct slice after)
 {
-    struct selection candidates =
-        selection_of(BUCKET_CONFIG_BIT(BUCKET_CONFIG_OWNERSHIP), &filter->terms);
+    struct selection candidates = selection_of(
+        account_is_team(caller_account(context)) ? 0 : BUCKET_CONFIG_BIT(BUCKET_CONFIG_OWNERSHIP),
+        &filter->terms);
+    bool is_narrowed = !filter->shows_all || account_is_team(caller_account(context));
     return (struct bucket_iterator){.client = context->gateway->options.meta,
                                     .prefix = prefix,
                                     .after = after,
-                                    .looks_up = !filter->shows_all,
+                                    .looks_up = is_narrowed,
                                     .kinds = DECISION_KINDS,
-                                    .selection =
-                                        filter->shows_all ? (struct selection){0} : candidates};
+                                    .selection = is_narrowed ? candidates : (struct selection){0}};
 }
 
 /* While it exists, decisions read the settings that have come with a listed bucket. */
@@ -222,9 +228,9 @@ enum s3_error bucket_filter_shows(struct io *io, struct context *context,
     struct request_details details = {0};
     if (listed->looks_up && ++filter->judged_count % BUCKETS_PER_TURN == 0)
         TRY(s3_error_from(io_yield(io), "bucket list"));
-    *out_shown =
-        filter->shows_all && !decision_hides_bucket(context, bucket) && !bucket_is_hidden(bucket);
-    if (filter->shows_all || bucket_is_hidden(bucket))
+    bool is_hidden = bucket_is_hidden(bucket) || decision_is_foreign(context, bucket);
+    *out_shown = filter->shows_all && !decision_hides_bucket(context, bucket) && !is_hidden;
+    if (filter->shows_all || is_hidden)
         return S3_OK;
     *out_shown = !filter->follows_shale;
     AUTO_VALUE(lent_lookup) lent = lend_lookup(context, listed);

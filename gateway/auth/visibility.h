@@ -8,7 +8,7 @@
 enum s3_error visibility_of_missing_key(struct io *io, struct context *context,
                                         const struct bucket *bucket, struct slice key);
 
-/* Which buckets ListBuckets returns to the caller. */
+/* Which buckets ListBuckets returns to the caller. Only root sees those of other accounts. */
 struct bucket_filter {
     bool shows_all;           /* s3:ListAllMyBuckets is allowed */
     bool follows_minio;       /* private to visibility.c */

@@ -2,6 +2,7 @@
 #include "gateway/bucket.h"
 
 #include "base/mem.h"
+#include "gateway/budget.h"
 #include "gateway/cluster_dialect.h"
 #include "meta/bucket_snapshots.h"
 #include "meta/retained.h"
@@ -29,6 +30,36 @@ void bucket_draft_init(struct bucket_draft *draft, const struct gateway *gateway
     };
 }
 
+static enum err give_share(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                           uint64_t bytes)
+{
+    struct quota_change change = {bucket->id, .sets_bytes = true, .quota.bytes = bytes};
+    enum err err = bytes != 0 ? meta_quota_put(io, meta, &change) : OK;
+    return err == ERR_NOT_FOUND ? OK : err; /* it has been deleted again */
+}
+
+/* A repetition completes a creation that was interrupted before the bucket got its quota. */
+static enum err create_in_budget(struct io *io, struct meta_client *meta,
+                                 const struct new_bucket *bucket, struct bucket *out_bucket)
+{
+    AUTO_STRING name = slice_to_text(bucket->name);
+    AUTO_STRING owner = slice_to_text(bucket->owner);
+    struct budget_claim claim = {BUDGET_NEW_BUCKET, account_of_owner(owner), .bucket = name};
+    enum err err = account_is_team(&claim.account)
+                       ? meta_bucket_find(io, meta, bucket->name, out_bucket)
+                       : ERR_NOT_FOUND;
+    if (err == OK && account_owns(&claim.account, out_bucket) && !out_bucket->has_quota)
+        TRY(budget_provide(io, meta, &claim.account));
+    if (err != ERR_NOT_FOUND)
+        return err == OK ? ERR_EXISTS : err;
+    TRY(budget_claim(io, meta, &claim));
+    err = meta_bucket_create_with(io, meta, bucket, out_bucket);
+    if (err == OK)
+        err = give_share(io, meta, out_bucket, claim.quota_bytes);
+    budget_release(io, meta, &claim, err);
+    return err;
+}
+
 enum err bucket_create(struct io *io, struct meta_client *meta, const struct new_bucket *bucket,
                        struct bucket *out_bucket)
 {
@@ -40,7 +71,7 @@ enum err bucket_create(struct io *io, struct meta_client *meta, const struct new
     enum cluster_dialect dialect = DIALECT_UNSET;
     TRY(cluster_dialect_find(io, meta, &dialect));
     complete.slash_rule = dialect_is_minio(dialect) ? SLASHES_STRIP : 0;
-    TRY(meta_bucket_create_with(io, meta, &complete, out_bucket));
+    TRY(create_in_budget(io, meta, &complete, out_bucket));
     if (!bucket_is_hidden(out_bucket))
         return OK;
     /* The name of a hidden bucket follows from its id and time, which a client can guess. */

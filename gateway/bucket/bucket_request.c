@@ -95,6 +95,10 @@ static enum s3_error create(struct io *io, struct context *context, const struct
     }
     if (err == ERR_LIMIT)
         return S3_FAIL(S3_TOO_MANY_BUCKETS, "bucket create");
+    if (err == ERR_QUOTA)
+        return S3_FAIL_SAY(&context->failure, S3_QUOTA_EXCEEDED,
+                           "The account's quota is all assigned to its buckets; lower the quota of "
+                           "one with `shale admin quota set`.");
     return s3_error_from(err, "bucket create");
 }
 

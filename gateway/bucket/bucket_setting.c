@@ -2,6 +2,7 @@
 #include "gateway/bucket_setting.h"
 
 #include "base/mem.h"
+#include "gateway/account.h"
 #include "gateway/bucket_slashes.h"
 #include "meta/replication.h"
 #include "notification_rules.h"
@@ -179,16 +180,23 @@ static enum err check_policy(struct io *io, struct meta_client *meta,
     static const struct setting_conflict blocked = {
         "the bucket blocks public policies; add `public_access_block: false`", S3_ACCESS_DENIED,
         "Public policies are blocked by the bucket's BlockPublicPolicy setting."};
+    static const struct setting_conflict blocked_by_account = {
+        "the bucket's account blocks public policies", S3_ACCESS_DENIED,
+        "Public policies are blocked by the account's BlockPublicPolicy setting."};
     AUTO_VALUE(bytes) block = {0};
     AUTO(s3_policy) policy = NULL;
-    if (change->value.bytes > 0)
-        TRY(read_other(io, meta, change, BUCKET_CONFIG_PUBLIC_ACCESS, &block));
-    if ((public_access_decode(bytes_slice(&block)) & PUBLIC_ACCESS_BLOCK_POLICY) == 0)
+    uint8_t of_account = 0;
+    if (change->value.bytes == 0)
+        return OK;
+    TRY(read_other(io, meta, change, BUCKET_CONFIG_PUBLIC_ACCESS, &block));
+    TRY(account_find_public_access(io, meta, change->bucket, &of_account));
+    if (((public_access_decode(bytes_slice(&block)) | of_account) & PUBLIC_ACCESS_BLOCK_POLICY) ==
+        0)
         return OK;
     if (s3_policy_new(change->value, slice_of_text(change->bucket->name), NULL, &policy) != S3_OK)
         return FAIL(ERR_INVALID, "invalid policy bucket=%s", change->bucket->name);
     if (s3_policy_is_public(policy))
-        *conflict = &blocked;
+        *conflict = (of_account & PUBLIC_ACCESS_BLOCK_POLICY) != 0 ? &blocked_by_account : &blocked;
     return OK;
 }
 
@@ -310,7 +318,8 @@ enum s3_error bucket_setting_encode_notification(const struct bucket *bucket, st
     return S3_OK;
 }
 
-bool bucket_setting_blocks_public_acls(struct slice public_access_block)
+bool bucket_setting_blocks_public_acls(struct slice public_access_block, uint8_t of_account)
 {
-    return (public_access_decode(public_access_block) & PUBLIC_ACCESS_BLOCK_ACLS) != 0;
+    return ((public_access_decode(public_access_block) | of_account) & PUBLIC_ACCESS_BLOCK_ACLS) !=
+           0;
 }

@@ -119,6 +119,9 @@ enum s3_error encryption_requested(struct io *io, struct context *context,
     };
     TRY(sse_settings_parse(&headers, &rule, is_secure(context), &context->failure,
                            &encryption->settings, &encryption->customer));
+    if (encryption->settings.mode == SSE_KMS &&
+        !slice_equal(encryption->settings.key_id, rule.key_id))
+        TRY(authorize_kms_choice(io, context, encryption->settings.key_id));
     return authorize_key(io, context, KMS_GENERATE_DATA_KEY, requested_object(context), encryption);
 }
 
@@ -178,6 +181,7 @@ enum s3_error encryption_check_rule(struct io *io, struct context *context,
         return S3_OK;
     if (kms_name_of_key_id(rule->key_id, &name) != OK)
         return refuse_key_id(context, rule->key_id);
+    TRY(authorize_kms_choice(io, context, rule->key_id));
     return from_kms(context, kms_key_check(io, context->gateway->options.kms, name, &failure),
                     &failure);
 }

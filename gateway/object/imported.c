@@ -2,6 +2,7 @@
 #include "imported.h"
 
 #include "attributes.h"
+#include "caller.h"
 #include "gateway/import_notices.h"
 #include "gateway/policy_submit.h"
 #include "s3/date.h"
@@ -65,10 +66,11 @@ enum s3_error imported_probe(struct io *io, struct context *context)
     TRY(admit(context));
     TRY(note_outcome(io, context));
     struct policy_rules rules = {0};
-    TRY(s3_error_from(policy_rules_find(io, context->gateway->options.meta, &rules),
+    TRY(s3_error_from(policy_rules_find(io, context->gateway->options.meta,
+                                        account_is_team(caller_account(context)), &rules),
                       "policy dialect"));
     exchange_header_text(context->exchange, S3_POLICY_DIALECT_HEADER,
-                         rules.form != S3_POLICY_PLAIN ? "minio" : "aws");
+                         rules.form == S3_POLICY_MARKED ? "minio" : "aws");
     exchange_header(context->exchange, ORIGIN, s3_request_header(context->request, ORIGIN));
     return S3_OK;
 }

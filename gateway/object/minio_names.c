@@ -302,13 +302,13 @@ static bool creates_with_acl(const struct context *context)
 }
 
 /* MinIO has neither setting, so whoever has chosen one expects what it does at Amazon. */
-static enum s3_error judge_acl(struct io *io, struct context *context, uint64_t bucket_id,
+static enum s3_error judge_acl(struct io *io, struct context *context, const struct bucket *bucket,
                                bool *out_ignored)
 {
     enum ownership ownership = OWNERSHIP_ENFORCED;
     uint8_t blocks = 0;
-    TRY(ownership_find(io, context, bucket_id, &ownership));
-    TRY(public_access_blocks(io, context, bucket_id, &blocks));
+    TRY(ownership_find(io, context, bucket->id, &ownership));
+    TRY(public_access_blocks(io, context, bucket, &blocks));
     *out_ignored = ownership == OWNERSHIP_ENFORCED && (blocks & PUBLIC_ACCESS_BLOCK_ACLS) == 0;
     return S3_OK;
 }
@@ -375,5 +375,5 @@ enum s3_error minio_names_resolve_request(struct io *io, struct context *context
     (void)upload_text_parse(s3_request_query(request, "uploadId"), &named.upload_id); /* if any */
     TRY(minio_names_resolve(io, context, &bucket, &named, &meaning->key));
     meaning->version_stamp = named.version.stamp;
-    return has_acl ? judge_acl(io, context, bucket.id, &meaning->ignores_acl) : S3_OK;
+    return has_acl ? judge_acl(io, context, &bucket, &meaning->ignores_acl) : S3_OK;
 }

@@ -16,5 +16,5 @@ shale_module(gateway_ops
             op_put_object.c op_put_object_tagging.c op_restore_object.c
             op_security_token.c op_upload_part.c op_upload_part_copy.c stored_headers.c
             op_rename_object.c
-    USES gateway_events PkgConfig::CRYPTO PkgConfig::JANSSON
+    USES gateway_events gateway_iam PkgConfig::CRYPTO PkgConfig::JANSSON
     EXPORTS gateway_bucket)

@@ -1,4 +1,5 @@
 /* GetBucketNotificationConfiguration and PutBucketNotificationConfiguration. */
+#include "authorize.h"
 #include "bucket_request.h"
 #include "context_events.h"
 #include "gateway/event_sender.h"
@@ -57,6 +58,22 @@ static enum s3_error encode_rules(struct context *context, const struct event_ru
                        "The notification configuration is too large; use fewer or shorter rules.");
 }
 
+/* To a team, the targets of others do not exist. */
+static enum s3_error keep_usable(struct io *io, struct context *context,
+                                 struct event_target_list *targets)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < targets->count; i++) {
+        bool is_usable = false;
+        TRY(authorize_listed(io, context, &context->bucket, "targets",
+                             slice_of_text(targets->targets[i].name), &is_usable));
+        if (is_usable)
+            targets->targets[kept++] = targets->targets[i];
+    }
+    targets->count = kept;
+    return S3_OK;
+}
+
 enum s3_error op_put_bucket_notification(struct io *io, struct context *context)
 {
     struct meta_client *meta = context->gateway->options.meta;
@@ -72,6 +89,7 @@ enum s3_error op_put_bucket_notification(struct io *io, struct context *context)
     uint64_t nonce = 0;
     io_random(io, &nonce, sizeof nonce);
     TRY(s3_error_from(meta_event_target_list(io, meta, &targets), "event targets"));
+    TRY(keep_usable(io, context, targets));
     TRY(notification_plan_new(&body->notification, targets, nonce, &context->failure, &plan));
     plan->rules.bucket = slice_of_text(context->bucket.name);
     plan->rules.owner = slice_of_text(context->bucket.owner);

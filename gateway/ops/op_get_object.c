@@ -20,7 +20,7 @@ enum { CONTENT_RANGE_BYTES_MAX = 80 };
 #define RESTORED "ongoing-request=\"false\", expiry-date=\"Thu, 31 Dec 2099 00:00:00 GMT\""
 
 /* What of the object is answered. */
-struct selection {
+struct portion {
     unsigned status;
     struct range range;
     struct object_checksum checksum; /* of the range; none when nobody knows it */
@@ -61,9 +61,9 @@ static enum s3_error check_conditions(struct context *context, const struct obje
     return read_conditions_check(&conditions, &target, &context->failure);
 }
 
-static struct selection select_whole(const struct object *object)
+static struct portion select_whole(const struct object *object)
 {
-    return (struct selection){
+    return (struct portion){
         .status = 200,
         .range = {.offset = 0, .bytes = object->bytes},
         .checksum = object->checksum,
@@ -84,7 +84,7 @@ static enum s3_error refuse_range(struct context *context, const struct object *
 }
 
 static enum s3_error select_range(struct context *context, const struct object *object,
-                                  struct selection *out_selection)
+                                  struct portion *out_selection)
 {
     *out_selection = select_whole(object);
     struct slice header = s3_request_header(context->request, "range");
@@ -101,7 +101,7 @@ static enum s3_error select_range(struct context *context, const struct object *
     case RANGE_SATISFIABLE:
         break;
     }
-    *out_selection = (struct selection){
+    *out_selection = (struct portion){
         .status = 206,
         .range = range,
     };
@@ -113,7 +113,7 @@ static enum s3_error select_range(struct context *context, const struct object *
 /* GetObject's partNumber. An object that was put in one request, or is a copy with the MD5 of its
  * data, is its own part 1. */
 static enum err select_part(struct io *io, struct context *context, const struct object *object,
-                            uint32_t number, struct selection *out_selection)
+                            uint32_t number, struct portion *out_selection)
 {
     *out_selection = select_whole(object);
     if (object->etag.part_count == 0) {
@@ -126,7 +126,7 @@ static enum err select_part(struct io *io, struct context *context, const struct
     TRY(meta_object_part_find(io, context->gateway->options.meta, object, number, &part, &offset));
     if (part.bytes > object->bytes || offset > object->bytes - part.bytes)
         return FAIL(ERR_CORRUPT, "parts are longer than the object");
-    *out_selection = (struct selection){
+    *out_selection = (struct portion){
         .status = part.bytes == 0 ? 200 : 206,
         .range = {.offset = offset, .bytes = part.bytes},
         .part_etag = part.etag,
@@ -141,7 +141,7 @@ static enum err select_part(struct io *io, struct context *context, const struct
 
 static enum s3_error select_bytes(struct io *io, struct context *context,
                                   const struct object *object, bool *out_stale,
-                                  struct selection *out_selection)
+                                  struct portion *out_selection)
 {
     if (s3_request_query(context->request, "partNumber").data == NULL)
         return select_range(context, object, out_selection);
@@ -162,7 +162,7 @@ static enum s3_error select_bytes(struct io *io, struct context *context,
 static enum s3_error not_modified(struct io *io, struct context *context,
                                   const struct object *object, bool *out_stale)
 {
-    struct selection selection = select_whole(object);
+    struct portion selection = select_whole(object);
     if (s3_request_query(context->request, "partNumber").data != NULL)
         TRY(select_bytes(io, context, object, out_stale, &selection));
     validator_headers(context, object);
@@ -172,7 +172,7 @@ static enum s3_error not_modified(struct io *io, struct context *context,
 
 /* A part has the type of its upload (API_GetObject), even if it has no checksum of its own. */
 static void checksum_headers(struct context *context, const struct object *object,
-                             const struct selection *selection)
+                             const struct portion *selection)
 {
     if (selection->checksum.algorithm != CHECKSUM_NONE)
         context_checksum_headers(context, &selection->checksum, object->etag.part_count,
@@ -198,7 +198,7 @@ static void replication_header(struct context *context,
 static enum s3_error answer_headers(struct io *io, struct context *context, void *argument,
                                     const struct download *download)
 {
-    const struct selection *selection = argument;
+    const struct portion *selection = argument;
     const struct object *object = download->object;
     validator_headers(context, object);
     lifecycle_header(io, context,
@@ -237,7 +237,7 @@ static enum s3_error answer_headers(struct io *io, struct context *context, void
 static enum s3_error select_object(struct io *io, struct context *context, void *argument,
                                    struct download *download)
 {
-    struct selection *selection = argument;
+    struct portion *selection = argument;
     bool head = exchange_is_head(context->exchange);
     TRY(context_find_object(io, context, !head, &download->object));
     struct object *object = download->object;
@@ -265,5 +265,5 @@ enum s3_error op_get_object(struct io *io, struct context *context)
     if (s3_request_query(context->request, "partNumber").data != NULL)
         TRY(multipart_part_number(context, &part_number)); /* whether or not there is an object */
     static const struct download_steps steps = {select_object, answer_headers};
-    return object_download(io, context, &steps, &(struct selection){0});
+    return object_download(io, context, &steps, &(struct portion){0});
 }

@@ -9,14 +9,9 @@ enum s3_error op_get_public_access_block(struct io *io, struct context *context)
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     TRY(bucket_config_get(io, context, BUCKET_CONFIG_PUBLIC_ACCESS, S3_NO_SUCH_PUBLIC_ACCESS_BLOCK,
                           &value));
-    uint8_t bits = 0;
-    TRY(public_access_blocks(io, context, context->bucket.id, &bits));
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     struct xml_writer xml = xml_document(&document, "PublicAccessBlockConfiguration", true);
-    xml_element_bool(&xml, "BlockPublicAcls", (bits & PUBLIC_ACCESS_BLOCK_ACLS) != 0);
-    xml_element_bool(&xml, "IgnorePublicAcls", (bits & PUBLIC_ACCESS_IGNORE_ACLS) != 0);
-    xml_element_bool(&xml, "BlockPublicPolicy", (bits & PUBLIC_ACCESS_BLOCK_POLICY) != 0);
-    xml_element_bool(&xml, "RestrictPublicBuckets", (bits & PUBLIC_ACCESS_RESTRICT_BUCKETS) != 0);
+    public_access_write(&xml, public_access_decode(bytes_slice(&value)));
     xml_finish(&xml);
     return context_respond_xml(io, context, 200, &document);
 }

@@ -63,6 +63,7 @@ static enum s3_error authorize_form(struct io *io, struct context *context, stru
         .key = s3_request_key(context->request), .has_tags = true, .tags = bytes_slice(tags)};
     TRY(authorize_operation(io, context, &details));
     TRY(read_only_check(io, context));
+    TRY(authorize_growth(io, context));
     return minio_names_check_write(io, context, details.key);
 }
 

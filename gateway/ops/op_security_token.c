@@ -1,20 +1,20 @@
 /* The Security Token Service: AssumeRole, GetSessionToken, AssumeRoleWithWebIdentity and
  * GetCallerIdentity (AWS STS API Reference), as SDKs ask for them, or with the parameters in the
- * URL. A session is the user who asked for it, or one that its external identity maps to, and may
- * at most what the policy allows that came with the request. */
-#include "access.h"
-#include "authorize.h"
+ * URL. A session is a role, the user who asked for it, or one that its external identity maps to,
+ * and may at most what the policy allows that came with the request. */
 #include "base/array.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "body.h"
 #include "caller.h"
 #include "context_events.h"
 #include "directory_sign_in.h"
 #include "external_user.h"
 #include "gateway/policy_submit.h"
+#include "iam.h"
 #include "identity_mapping.h"
 #include "operations.h"
+#include "query_form.h"
+#include "role.h"
 #include "s3/date.h"
 #include "s3/policy.h"
 #include "s3/session.h"
@@ -26,87 +26,24 @@
 #include <openssl/crypto.h>
 
 enum {
-    BODY_BYTES_MAX = 64 << 10,
-    PARAMETERS_MAX = 32,
     SECONDS_MIN = 900,
-    ROLE_SECONDS_MAX = 12 * 3600,
-    ROLE_SECONDS_DEFAULT = 3600,
     SESSION_SECONDS_DEFAULT = 12 * 3600,
 };
 static_assert((int)WEB_SUBJECT_BYTES_MAX <= (int)SESSION_SUBJECT_BYTES_MAX);
-#define BODY_NS_MAX (10 * IO_NS_PER_S)
 
 struct parameters {
-    struct bytes arena;
-    struct s3_pair pairs[PARAMETERS_MAX];
-    uint32_t count;
+    struct query_form form;
     struct s3_policy **policy; /* keeps the text of the session policy until the response */
 };
 
 static void parameters_deinit(struct parameters *parameters)
 {
-    if (parameters->arena.bytes > 0) /* it can have a password */
-        OPENSSL_cleanse(parameters->arena.data, parameters->arena.bytes);
-    bytes_deinit(&parameters->arena);
+    query_form_deinit(&parameters->form);
 }
 
-static const struct s3_pair *find_in_body(const struct parameters *parameters, const char *name)
+static struct slice parameter(const struct parameters *parameters, const char *name)
 {
-    for (uint32_t i = 0; i < parameters->count; i++)
-        if (slice_equal_text(parameters->pairs[i].name, name))
-            return &parameters->pairs[i];
-    return NULL;
-}
-
-static struct slice parameter(const struct context *context, const struct parameters *parameters,
-                              const char *name)
-{
-    const struct s3_pair *pair = find_in_body(parameters, name);
-    return pair != NULL ? pair->value : s3_request_query(context->request, name);
-}
-
-/* The whole body: it is signed, and nobody is known before that. */
-static enum s3_error read_body(struct io *io, struct context *context, struct buf *body,
-                               struct slice *out_text)
-{
-    size_t bytes = 0;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + BODY_NS_MAX);
-    enum err err = OK;
-    for (size_t got = 1; err == OK && got > 0 && bytes <= BODY_BYTES_MAX; bytes += got) {
-        got = 0;
-        err = exchange_read(io, context->exchange, body->data + bytes, BODY_BYTES_MAX + 1 - bytes,
-                            &got);
-    }
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    TRY(body_transport_error(err));
-    if (bytes > BODY_BYTES_MAX)
-        return S3_FAIL(S3_MAX_MESSAGE_LENGTH_EXCEEDED, "STS request body too large");
-    *out_text = slice_of(body->data, bytes);
-    return S3_OK;
-}
-
-/* The parameters are filled in even if the signature is wrong, for the record of the request. */
-static enum s3_error read_parameters(struct io *io, struct context *context,
-                                     struct parameters *parameters)
-{
-    struct slice text;
-    TRY(access_enter_form(io, context));
-    /* As for a form, the user is unknown yet, and the memory counts as the connection's. */
-    AUTO(buf) body = buf_new(BODY_BYTES_MAX + 1);
-    enum s3_error error = read_body(io, context, body, &text);
-    access_leave_form(io, context);
-    TRY(error);
-    s3_request_take_text(context->request, text);
-    enum s3_error refusal = access_authenticate(io, context);
-    parameters->arena.max = text.bytes + 1;
-    error = s3_uri_split_query(text, &parameters->arena, parameters->pairs, PARAMETERS_MAX,
-                               &parameters->count);
-    OPENSSL_cleanse(body->data, text.bytes);
-    TRY(refusal);
-    if (error == S3_INVALID_ARGUMENT)
-        return S3_FAIL_SAY(&context->failure, error, "The request has more than %d parameters.",
-                           PARAMETERS_MAX);
-    return error;
+    return query_form_value(&parameters->form, name);
 }
 
 /* Credentials that were issued in spite of these would not be what the caller has asked for. */
@@ -126,7 +63,7 @@ static enum s3_error refuse_parameters(struct context *context, const struct par
         {"TransitiveTagKeys.member.1", "leave it out", ""},
     };
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
-        struct slice value = parameter(context, parameters, refused[i].name);
+        struct slice value = parameter(parameters, refused[i].name);
         if (value.bytes > 0 && !slice_equal_text(value, refused[i].neutral))
             return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
                                "%.*s is not implemented; %s.", (int)strcspn(refused[i].name, "."),
@@ -139,22 +76,8 @@ static enum s3_error refuse_parameters(struct context *context, const struct par
 
 static struct xml_writer begin(struct bytes *document, const char *root)
 {
-    bytes_append_text(document, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
-    struct xml_writer xml = xml_fragment(document);
-    xml_open_with(&xml, root, "xmlns=\"https://sts.amazonaws.com/doc/2011-06-15/\"");
-    return xml;
-}
-
-static enum s3_error finish(struct io *io, struct context *context, struct xml_writer *xml,
-                            struct bytes *document)
-{
-    char id[17];
-    (void)snprintf(id, sizeof id, "%016llx", (unsigned long long)context->exchange->request_id);
-    xml_close(xml); /* the result */
-    xml_open(xml, "ResponseMetadata");
-    xml_element_text(xml, "RequestId", id);
-    xml_finish(xml);
-    return context_respond_xml(io, context, 200, document);
+    return query_response_begin(document, root,
+                                "xmlns=\"https://sts.amazonaws.com/doc/2011-06-15/\"");
 }
 
 static void add_credentials(struct xml_writer *xml, const struct session *session,
@@ -181,26 +104,27 @@ static enum s3_error read_duration(struct io *io, struct context *context,
                                    const struct parameters *parameters, uint64_t missing,
                                    uint64_t max, uint64_t *out_expires_ms)
 {
-    struct slice text = parameter(context, parameters, "DurationSeconds");
+    struct slice text = parameter(parameters, "DurationSeconds");
     uint64_t seconds = missing;
     if (text.bytes > 0 && (text_parse_u64(text, max, &seconds) != OK || seconds < SECONDS_MIN))
-        return fail_validation(context, "DurationSeconds",
-                               max == ROLE_SECONDS_MAX ? "between 900 and 43200"
-                                                       : "between 900 and 129600");
+        return S3_FAIL_SAY(&context->failure, S3_VALIDATION_ERROR,
+                           "DurationSeconds must be between %d and %" PRIu64 ".", SECONDS_MIN, max);
     *out_expires_ms = io_wall_ms(io) + seconds * 1000;
     return S3_OK;
 }
 
 static enum s3_error read_policy(struct io *io, struct context *context,
-                                 const struct parameters *parameters, struct slice *out_text)
+                                 const struct parameters *parameters, struct slice user,
+                                 struct slice *out_text)
 {
-    *out_text = parameter(context, parameters, "Policy");
+    *out_text = parameter(parameters, "Policy");
     if (out_text->bytes == 0)
         return S3_OK;
     if (out_text->bytes > SESSION_POLICY_BYTES_MAX)
         return fail_validation(context, "Policy", "at most 2048 characters long");
-    enum s3_error error = policy_submit(io, context->gateway->options.meta, *out_text,
-                                        slice_of(NULL, 0), &context->failure, parameters->policy);
+    enum s3_error error =
+        policy_submit(io, context->gateway->options.meta, account_prefix(user).bytes > 0, *out_text,
+                      slice_of(NULL, 0), &context->failure, parameters->policy);
     if (error == S3_MALFORMED_POLICY)
         return S3_FAIL(S3_MALFORMED_POLICY_DOCUMENT, "session policy");
     TRY(error);
@@ -213,17 +137,19 @@ static enum s3_error read_policy(struct io *io, struct context *context,
 /* What every action that makes a session answers, but for the elements in front. */
 struct answer {
     const char *root, *result;
-    struct slice subject; /* of a web identity; else empty */
-    struct slice name;    /* of the role's session; empty: it has no role */
+    struct slice subject;      /* of a web identity; else empty */
+    struct slice name;         /* of the role's session; empty: it has no role */
+    struct account_id account; /* of that role */
 };
 
 /* AssumedRoleId is the session's aws:userid. Below level 5 a token records no session name. */
-static void add_role_user(struct xml_writer *xml, const struct session *session)
+static void add_role_user(struct xml_writer *xml, const struct account_id *account,
+                          const struct session *session)
 {
     AUTO_VALUE(bytes) text = {.max = 1024};
     struct slice role = caller_role_of_user(session->user);
     xml_open(xml, "AssumedRoleUser");
-    caller_append_session_arn(role, session->name, &text);
+    caller_append_session_arn(account, role, session->name, &text);
     xml_element(xml, "Arn", bytes_slice(&text));
     bytes_clear(&text);
     if (session->kind != SESSION_UNSPECIFIED)
@@ -266,10 +192,10 @@ static enum s3_error grant(struct io *io, struct context *context, struct sessio
     if (answer->subject.bytes > 0)
         xml_element(&xml, "SubjectFromWebIdentityToken", answer->subject);
     if (answer->name.bytes > 0)
-        add_role_user(&xml, session);
+        add_role_user(&xml, &answer->account, session);
     add_credentials(&xml, session, slice_of_text(issued.session_token));
     OPENSSL_cleanse(issued.secret_key, sizeof issued.secret_key);
-    return finish(io, context, &xml, &document);
+    return query_response_send(io, context, &xml);
 }
 
 /* A session of a session would outlive it, and forget what it may not. */
@@ -283,25 +209,25 @@ static enum s3_error require_user(struct context *context)
     return S3_OK;
 }
 
-static enum s3_error authorize_role(struct io *io, struct context *context,
-                                    const struct parameters *parameters, struct slice session_name)
+static struct role_request read_role_request(const struct parameters *parameters,
+                                             struct slice session_name)
 {
     static_assert(ROLE_SECONDS_DEFAULT == 3600);
     struct role_request role = {
-        .arn = parameter(context, parameters, "RoleArn"),
-        .duration_seconds = parameter(context, parameters, "DurationSeconds"),
-        .external_id = parameter(context, parameters, "ExternalId"),
+        .arn = parameter(parameters, "RoleArn"),
+        .duration_seconds = parameter(parameters, "DurationSeconds"),
+        .external_id = parameter(parameters, "ExternalId"),
         .session_name = session_name,
-        .source_identity = parameter(context, parameters, "SourceIdentity"),
+        .source_identity = parameter(parameters, "SourceIdentity"),
     };
     if (role.duration_seconds.bytes == 0)
         role.duration_seconds = SLICE_LITERAL("3600"); /* omitting it must not avoid a limit */
-    return authorize_assume_role(io, context, &role);
+    return role;
 }
 
 static enum s3_error session_of_asker(struct io *io, struct context *context,
-                                      const struct parameters *parameters,
-                                      const struct answer *answer, bool has_role)
+                                      const struct parameters *parameters, struct answer answer,
+                                      bool has_role)
 {
     struct session session = {
         .parent = slice_of_text(context->access_key),
@@ -310,14 +236,22 @@ static enum s3_error session_of_asker(struct io *io, struct context *context,
         .parent_id = context->key_id,
         .user_id = context->user_id,
     };
+    struct role_request request = read_role_request(parameters, answer.name);
+    struct role_grant role = {.seconds_max = SESSION_SECONDS_MAX};
     TRY(require_user(context));
     if (has_role)
-        TRY(authorize_role(io, context, parameters, answer->name));
+        TRY(role_admit_caller(io, context, &request, &role));
+    answer.account = role.account;
+    if (role.role.name[0] != '\0') {
+        session.kind = SESSION_ASSUMED;
+        session.user = slice_of_text(role.role.name);
+        session.user_id = role.role.id;
+    }
     TRY(read_duration(io, context, parameters,
-                      has_role ? ROLE_SECONDS_DEFAULT : SESSION_SECONDS_DEFAULT,
-                      has_role ? ROLE_SECONDS_MAX : SESSION_SECONDS_MAX, &session.expires_ms));
-    TRY(read_policy(io, context, parameters, &session.policy));
-    return grant(io, context, &session, answer);
+                      has_role ? ROLE_SECONDS_DEFAULT : SESSION_SECONDS_DEFAULT, role.seconds_max,
+                      &session.expires_ms));
+    TRY(read_policy(io, context, parameters, session.user, &session.policy));
+    return grant(io, context, &session, &answer);
 }
 
 static bool is_session_name(struct slice name)
@@ -331,7 +265,7 @@ static bool is_session_name(struct slice name)
 static enum s3_error read_session_name(struct context *context, const struct parameters *parameters,
                                        struct slice *out_name)
 {
-    *out_name = parameter(context, parameters, "RoleSessionName");
+    *out_name = parameter(parameters, "RoleSessionName");
     if (out_name->bytes == 0)
         *out_name = SLICE_LITERAL("session"); /* clients of other servers send none */
     return is_session_name(*out_name)
@@ -344,14 +278,14 @@ static enum s3_error assume_role(struct io *io, struct context *context,
 {
     struct answer answer = {.root = "AssumeRoleResponse", .result = "AssumeRoleResult"};
     TRY(read_session_name(context, parameters, &answer.name));
-    return session_of_asker(io, context, parameters, &answer, true);
+    return session_of_asker(io, context, parameters, answer, true);
 }
 
 static enum s3_error get_session_token(struct io *io, struct context *context,
                                        const struct parameters *parameters)
 {
     struct answer answer = {.root = "GetSessionTokenResponse", .result = "GetSessionTokenResult"};
-    return session_of_asker(io, context, parameters, &answer, false);
+    return session_of_asker(io, context, parameters, answer, false);
 }
 
 static enum s3_error read_external_session(struct io *io, struct context *context,
@@ -361,9 +295,9 @@ static enum s3_error read_external_session(struct io *io, struct context *contex
     static_assert((int)ROLE_SECONDS_MAX <= (int)EXTERNAL_SESSION_SECONDS_MAX);
     *out_session = (struct session){.kind = SESSION_WEB_IDENTITY};
     TRY(read_session_name(context, parameters, &out_session->name));
-    TRY(read_duration(io, context, parameters, ROLE_SECONDS_DEFAULT, ROLE_SECONDS_MAX,
-                      &out_session->expires_ms));
-    return read_policy(io, context, parameters, &out_session->policy);
+    /* A role can have a lower limit, but a malformed request must not cost a sign-in. */
+    return read_duration(io, context, parameters, ROLE_SECONDS_DEFAULT, ROLE_SECONDS_MAX,
+                         &out_session->expires_ms);
 }
 
 static enum s3_error grant_external(struct io *io, struct context *context,
@@ -371,10 +305,17 @@ static enum s3_error grant_external(struct io *io, struct context *context,
                                     const struct external_identity *identity,
                                     struct session session, struct answer answer)
 {
-    struct mapped_user user;
-    TRY(identity_map_role(io, context, identity, parameter(context, parameters, "RoleArn"), &user));
-    session.user = slice_of_text(user.name);
-    session.user_id = user.id;
+    struct role_request request = read_role_request(parameters, session.name);
+    struct role_grant role;
+    TRY(role_admit_identity(io, context, identity, &request, &role));
+    TRY(read_duration(io, context, parameters, ROLE_SECONDS_DEFAULT, role.seconds_max,
+                      &session.expires_ms));
+    TRY(read_policy(io, context, parameters, slice_of_text(role.role.name), &session.policy));
+    if (role.role.name[0] == '\0')
+        TRY(identity_map_role(io, context, identity, request.arn, &role.role));
+    session.user = slice_of_text(role.role.name);
+    session.user_id = role.role.id;
+    answer.account = role.account;
     answer.name = session.name;
     return grant(io, context, &session, &answer);
 }
@@ -385,8 +326,8 @@ static enum s3_error assume_role_with_web_identity(struct io *io, struct context
     AUTO_VALUE(external_identity) identity = {0};
     struct session session;
     TRY(read_external_session(io, context, parameters, &session));
-    TRY(web_identity_check(io, context, parameter(context, parameters, "WebIdentityToken"),
-                           parameter(context, parameters, "WebIdentityAccessToken"), &identity));
+    TRY(web_identity_check(io, context, parameter(parameters, "WebIdentityToken"),
+                           parameter(parameters, "WebIdentityAccessToken"), &identity));
     struct answer answer = {.root = "AssumeRoleWithWebIdentityResponse",
                             .result = "AssumeRoleWithWebIdentityResult",
                             .subject = slice_of_text(identity.subject)};
@@ -400,8 +341,8 @@ static enum s3_error assume_role_with_ldap_identity(struct io *io, struct contex
     AUTO_VALUE(external_identity) identity = {0};
     struct session session;
     TRY(read_external_session(io, context, parameters, &session));
-    TRY(directory_sign_in(io, context, parameter(context, parameters, "LDAPUsername"),
-                          parameter(context, parameters, "LDAPPassword"), &identity));
+    TRY(directory_sign_in(io, context, parameter(parameters, "LDAPUsername"),
+                          parameter(parameters, "LDAPPassword"), &identity));
     struct answer answer = {.root = "AssumeRoleWithLDAPIdentityResponse",
                             .result = "AssumeRoleWithLDAPIdentityResult"};
     return grant_external(io, context, parameters, &identity, session, answer);
@@ -418,15 +359,16 @@ static enum s3_error get_caller_identity(struct io *io, struct context *context,
     AUTO_VALUE(bytes) id = {.max = 1024};
     caller_append_id(context, &id);
     if (context->session.name[0] != '\0')
-        caller_append_session_arn(caller_role(context), slice_of_text(context->session.name), &arn);
+        caller_append_session_arn(caller_account(context), caller_role(context),
+                                  slice_of_text(context->session.name), &arn);
     else
         caller_append_user_arn(context, &arn);
     struct xml_writer xml = begin(&document, "GetCallerIdentityResponse");
     xml_open(&xml, "GetCallerIdentityResult");
     xml_element(&xml, "Arn", bytes_slice(&arn));
     xml_element(&xml, "UserId", bytes_slice(&id));
-    xml_element_text(&xml, "Account", S3_ACCOUNT_ID);
-    return finish(io, context, &xml, &document);
+    xml_element_text(&xml, "Account", caller_account(context)->number);
+    return query_response_send(io, context, &xml);
 }
 
 enum s3_error op_security_token(struct io *io, struct context *context)
@@ -442,12 +384,12 @@ enum s3_error op_security_token(struct io *io, struct context *context)
         {"GetCallerIdentity", get_caller_identity},
         {"GetSessionToken", get_session_token},
     };
+    if (s3_request_credential(context->request)->is_for_iam)
+        return iam_serve(io, context);
     AUTO(s3_policy) policy = NULL;
     AUTO_VALUE(parameters) parameters = {.policy = &policy};
-    enum s3_error error = read_parameters(io, context, &parameters);
-    struct slice action = error == S3_OK || find_in_body(&parameters, "Action") != NULL
-                              ? parameter(context, &parameters, "Action")
-                              : slice_of(NULL, 0); /* the query is not verified */
+    enum s3_error error = query_form_read(io, context, &parameters.form);
+    struct slice action = parameter(&parameters, "Action");
     size_t index = 0;
     while (index < COUNT_OF(actions) && !slice_equal_text(action, actions[index].name))
         index++;

@@ -2,6 +2,7 @@
 #include "admission.h"
 
 #include "base/hash.h"
+#include "gateway/account.h"
 #include "storaged/fine_stripes.h"
 #include "storaged/frames.h"
 
@@ -38,6 +39,9 @@ enum { ANONYMOUS, ROOT, BACKGROUND }; /* users without a name */
 static uint64_t flow_of(const struct context *context, enum flow_kind kind)
 {
     uint64_t user = context->is_root ? ROOT : context->request == NULL ? BACKGROUND : ANONYMOUS;
+    struct slice team = account_prefix(slice_of_text(context->user));
+    if (team.bytes > 0) /* which must not get more turns by creating users */
+        return ~hash64_of(team) * FLOW_KIND_COUNT + kind;
     if (context->user[0] != '\0')
         user = hash64_of(slice_of_text(context->user));
     if (context->session.subject[0] != '\0') /* the people who share a role */

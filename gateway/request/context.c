@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "failure_log.h"
+#include "gateway/account.h"
 #include "gateway/request_trail.h"
 #include "meta/bucket_snapshots.h"
 #include "meta/unchanged.h"
@@ -80,6 +81,7 @@ void context_end_request(struct io *io, struct context *context)
     bytes_deinit(&context->source_key);
     object_changes_deinit(&context->changes);
     request_trail_free(context->trail);
+    bytes_deinit(&context->change);
     mem_free(context->class_names);
     meta_client_free(context->event_client);
     s3_request_free(context->request);
@@ -163,6 +165,10 @@ enum err context_bucket_config(struct io *io, struct context *context, uint64_t 
 
 static enum s3_error bucket_error(struct context *context, struct slice name, enum err err)
 {
+    /* The names of buckets are global, but a team must not learn those of another's snapshots. */
+    if (err == ERR_NOT_FOUND && s3_bucket_is_alias(name) &&
+        account_prefix(slice_of_text(context->user)).bytes > 0)
+        return S3_FAIL(S3_ACCESS_DENIED, "no such snapshot");
     if (err == ERR_NOT_FOUND) {
         s3_failure_add(&context->failure, "BucketName", name);
         return S3_FAIL(S3_NO_SUCH_BUCKET, "bucket=%.*s", SLICE_PRINT(name));
@@ -205,7 +211,7 @@ bool context_expects_owner(const struct context *context, const char *header,
                            const struct bucket *bucket)
 {
     struct slice owner = s3_request_header(context->request, header);
-    return owner.data == NULL || slice_equal_text(owner, S3_ACCOUNT_ID) ||
+    return owner.data == NULL || slice_equal(owner, account_number_of_owner(bucket->owner)) ||
            slice_equal_text(owner, bucket->owner);
 }
 

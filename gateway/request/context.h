@@ -123,6 +123,7 @@ struct context {
     struct context_session session;
     struct context_proof proof;
     bool is_root;
+    bool has_self_named_key; /* see struct key_limits */
     bool is_site;            /* key_id is that of gateway/site_key.h */
     char long_term_key[129]; /* that has signed, or has requested the session; can be empty */
     struct permissions *permissions;  /* of the user, else NULL */
@@ -145,9 +146,10 @@ struct context {
     bool authorized_by_tags; /* a policy looked at the tags of an object; see authorize_found */
     struct bucket bucket;    /* filled by context_bucket */
     struct bytes source_key; /* of a rename, for the request log */
-    struct object_changes changes;    /* see context_events.h */
-    struct request_trail *trail;      /* likewise; NULL until it is needed */
-    const char *action;               /* of STS, for the record; NULL: the name of the operation */
+    struct object_changes changes; /* see context_events.h */
+    struct request_trail *trail;   /* likewise; NULL until it is needed */
+    const char *action;  /* of STS, IAM or S3 Control, for the record; NULL: the operation's name */
+    struct bytes change; /* of access, in the form of an admin route, for the audit */
     struct class_names *class_names;  /* see context_class.h; NULL until they are needed */
     struct meta_client *event_client; /* see context_events.h; likewise */
     struct bucket_lookup lookup;      /* see context_look_up_bucket */

@@ -372,7 +372,16 @@ static bool borrow(struct exchange_pacer *pacer, uint64_t bytes, uint64_t debt_b
 static const char *await_admission(struct io *io, const struct rate_usage *usage,
                                    struct rate_account *account, uint64_t begun_ns)
 {
-    bool is_user = account->scope == RATE_USER;
+    static const struct {
+        const char *of_bytes, *of_requests;
+    } refusals[RATE_SCOPE_COUNT] = {
+        [RATE_USER] = {"Too many transfers are waiting for the user's bandwidth limit.",
+                       "The user's limit on requests per second is reached."},
+        [RATE_BUCKET] = {"Too many transfers are waiting for the bucket's bandwidth limit.",
+                         "The bucket's limit on requests per second is reached."},
+        [RATE_TEAM] = {"Too many transfers are waiting for the account's bandwidth limit.",
+                       "The account's limit on requests per second is reached."},
+    };
     unsigned factor = usage->is_continuation ? 2 : 1;
     uint64_t deadline_ns = begun_ns + factor * WAIT_NS_MAX - usage->waited_ns;
     struct rate_waiter waiter = {.amount = 1};
@@ -381,10 +390,8 @@ static const char *await_admission(struct io *io, const struct rate_usage *usage
         return NULL;
     if (account->requests.per_s == 0 ||
         account->bytes.waiters.count > account->requests.waiters.count)
-        return is_user ? "Too many transfers are waiting for the user's bandwidth limit."
-                       : "Too many transfers are waiting for the bucket's bandwidth limit.";
-    return is_user ? "The user's limit on requests per second is reached."
-                   : "The bucket's limit on requests per second is reached.";
+        return refusals[account->scope].of_bytes;
+    return refusals[account->scope].of_requests;
 }
 
 /* `subjects` has NULL for a scope that needs no decision. */
@@ -448,7 +455,7 @@ bool rate_usage_admit(struct io *io, struct rate_usage *usage,
         if (rate_limits_are_set(subjects[scope].limits))
             limited[scope] = &subjects[scope];
     }
-    if (limited[RATE_USER] != NULL || limited[RATE_BUCKET] != NULL)
+    if (limited[RATE_USER] != NULL || limited[RATE_BUCKET] != NULL || limited[RATE_TEAM] != NULL)
         decide(io, usage, limited);
     return usage->refusal == NULL;
 }

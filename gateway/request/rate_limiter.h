@@ -1,12 +1,12 @@
-/* The limits on requests and bytes per second of users and buckets, on one host.
+/* The limits on requests and bytes per second of users, buckets and teams, on one host.
  *
- * Each limited user or bucket has an account with a queue for each limit (rate_queue.h). All
+ * Each limited subject has an account with a queue for each limit (rate_queue.h). All
  * reactors share the accounts; a short request without limits never touches them.
  *
- * A request waits for its turn, first with its user and then with its bucket. It is refused only if
- * too many wait or its client would time out. A body waits in the same way for each of its steps,
- * which shrink as the queue grows, so that every transfer moves several times a second. All steps
- * of an account have the same size, so its transfers get equal shares.
+ * A request waits for its turn, with its user, then its bucket and then its team. It is refused
+ * only if too many wait or its client would time out. A body waits in the same way for each of its
+ * steps, which shrink as the queue grows, so that every transfer moves several times a second. All
+ * steps of an account have the same size, so its transfers get equal shares.
  *
  * The limits of an account in use are looked up again in the background. A long transfer holds its
  * accounts even without limits, so that a new one applies to it. */
@@ -18,7 +18,7 @@
 struct rate_limiter;
 struct rate_account;
 
-enum rate_scope { RATE_USER, RATE_BUCKET, RATE_SCOPE_COUNT };
+enum rate_scope { RATE_USER, RATE_BUCKET, RATE_TEAM, RATE_SCOPE_COUNT };
 struct rate_subject {
     uint64_t id; /* unique within its scope; 0: the request has none */
     struct rate_limits limits;
@@ -40,7 +40,7 @@ void rate_limiter_free(struct rate_limiter *limiter);
 
 /* An exchange of another protocol can involve several buckets. Beyond this number, accounts count
  * its inner requests but do not pace it. */
-enum { RATE_ACCOUNTS_HELD_MAX = 4 };
+enum { RATE_ACCOUNTS_HELD_MAX = 6 };
 
 /* What one exchange uses. Set the first three members, and zero the others. */
 struct rate_usage {

@@ -26,6 +26,7 @@ static const struct document *const documents[BODY_KIND_COUNT] = {
     [BODY_CREATE_BUCKET] = &document_create_bucket,
     [BODY_ACCESS_CONTROL_POLICY] = &document_access_control_policy,
     [BODY_TAGGING] = &document_tagging,
+    [BODY_TAG_RESOURCE] = &document_tag_resource,
     [BODY_CORS] = &document_cors,
     [BODY_VERSIONING] = &document_versioning,
     [BODY_PUBLIC_ACCESS_BLOCK] = &document_public_access_block,

@@ -72,7 +72,8 @@ static enum s3_error check_region(const struct s3_request *request, const struct
                            "%sa non-empty region must be provided in the credential.",
                            wording->prefix);
     if (expected == NULL || slice_equal_text(region, expected) ||
-        (slice_equal_text(region, "us-east-1") && precedes_region(request)))
+        (slice_equal_text(region, "us-east-1") &&
+         (precedes_region(request) || request->credential.is_for_iam))) /* IAM has no other */
         return S3_OK;
     enum s3_error error =
         S3_FAIL_SAY(failure, wording->error, "%sthe region \"%.*s\" is wrong; expecting \"%s\"",
@@ -83,7 +84,7 @@ static enum s3_error check_region(const struct s3_request *request, const struct
 
 static const char *service_of(const struct s3_request *request)
 {
-    return is_token_request(request) ? "sts" : "s3";
+    return request->credential.is_for_iam ? "iam" : is_token_request(request) ? "sts" : "s3";
 }
 
 static enum s3_error check_scope(const struct s3_request *request, const struct wording *wording,
@@ -93,10 +94,6 @@ static enum s3_error check_scope(const struct s3_request *request, const struct 
         return S3_FAIL_SAY(failure, wording->error,
                            "%sa non-empty Access Key (AKID) must be provided in the credential.",
                            wording->prefix);
-    if (is_token_request(request) && slice_equal_text(parts->service, "iam"))
-        return S3_FAIL_SAY(failure, S3_NOT_IMPLEMENTED,
-                           "Shale has no IAM API; manage users, groups, keys and policies with "
-                           "shale admin, mc admin or the console.");
     if (!slice_equal_text(parts->service, service_of(request)))
         return S3_FAIL_SAY(failure, wording->error,
                            "%sincorrect service \"%.*s\". This endpoint belongs to \"%s\".",
@@ -133,6 +130,8 @@ static enum s3_error parse_scope(struct s3_request *request, const struct wordin
         !cut_last(&parts.access_key, '/', &parts.region) ||
         !cut_last(&parts.access_key, '/', &parts.date))
         return malformed_scope(wording, failure);
+    request->credential.is_for_iam =
+        is_token_request(request) && slice_equal_text(parts.service, "iam");
     /* Slashes in the key, or parts too many? Only a scope with the right end tells. */
     if (slice_find(parts.access_key, '/') < parts.access_key.bytes &&
         !slice_equal_text(parts.service, service_of(request)))

@@ -57,11 +57,11 @@ struct document {
 #define TAG_SET_ITEMS DOCUMENT_ITEMS(TAG_NODE, struct tag, UINT32_MAX)
 
 extern const struct document document_delete, document_complete_multipart, document_create_bucket,
-    document_access_control_policy, document_tagging, document_cors, document_versioning,
-    document_public_access_block, document_ownership_controls, document_lifecycle,
-    document_object_lock, document_retention, document_legal_hold, document_notification,
-    document_restore, document_website, document_encryption, document_replication, document_logging,
-    document_accelerate, document_request_payment;
+    document_access_control_policy, document_tagging, document_tag_resource, document_cors,
+    document_versioning, document_public_access_block, document_ownership_controls,
+    document_lifecycle, document_object_lock, document_retention, document_legal_hold,
+    document_notification, document_restore, document_website, document_encryption,
+    document_replication, document_logging, document_accelerate, document_request_payment;
 
 /* Where the scan ahead of libxml2 is: it only measures tags. */
 struct tag_scan {

@@ -1,4 +1,4 @@
-/* Tagging, and sets of tags in other documents. */
+/* Tagging, TagResourceRequest, and sets of tags in other documents. */
 #include "document.h"
 
 #include <assert.h>
@@ -7,6 +7,11 @@ enum { TAGGING = 1 };
 static const struct element elements[] = {
     {0, "Tagging", TAGGING, false, false},
     {TAGGING, "TagSet", TAG_SET_NODE, false, false},
+    TAG_SET_ELEMENTS,
+};
+static const struct element elements_of_resource[] = {
+    {0, "TagResourceRequest", TAGGING, false, false},
+    {TAGGING, "Tags", TAG_SET_NODE, false, false},
     TAG_SET_ELEMENTS,
 };
 
@@ -52,6 +57,16 @@ static void complete(struct body_parser *parser)
 
 const struct document document_tagging = {
     DOCUMENT_ELEMENTS(elements),
+    .malformed = S3_MALFORMED_XML,
+    .bytes_max = 64 << 10,
+    .text = take_text,
+    TAG_SET_ITEMS,
+    .end = end,
+    .complete = complete,
+};
+
+const struct document document_tag_resource = {
+    DOCUMENT_ELEMENTS(elements_of_resource),
     .malformed = S3_MALFORMED_XML,
     .bytes_max = 64 << 10,
     .text = take_text,

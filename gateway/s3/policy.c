@@ -106,8 +106,12 @@ static bool applies(const struct s3_policy *policy, const struct policy_statemen
         !policy_actions_name(statement->actions, S3_READ_SNAPSHOT, S3_READ_SNAPSHOT))
         return false;
     return action_matches(statement->actions, question) != statement->not_actions &&
-           policy_resources_apply(statement, policy->has_variables, question, path) &&
-           (!policy->of_bucket || policy_principals_apply(statement, question)) &&
+           (policy->is_trust ||
+            policy_resources_apply(statement, policy->has_variables, question, path)) &&
+           (!policy->of_bucket || policy_principals_apply(policy, statement, question)) &&
+           /* An upgrade must not give effect to such an Allow (I742). */
+           (policy->knows_iam || statement->denies ||
+            !policy_action_needs_iam(slice_of_text(question->action))) &&
            policy_conditions_hold(statement, policy->has_variables, question);
 }
 

@@ -1,6 +1,7 @@
 /* See s3/policy_admin.h. */
 #include "s3/policy_admin.h"
 
+#include "base/array.h"
 #include "policy_private.h"
 
 static const char *const NAMES[ADMIN_ACTION_COUNT] = {
@@ -13,6 +14,24 @@ const char *s3_admin_action_name(enum admin_action action)
 {
     assert(action < ADMIN_ACTION_COUNT);
     return NAMES[action];
+}
+
+bool s3_admin_action_is_for_teams(const char *name)
+{
+    static const enum admin_action actions[] = {
+        ADMIN_DATA_USAGE_INFO,  ADMIN_GET_BUCKET_QUOTA,  ADMIN_SET_BUCKET_QUOTA,
+        ADMIN_GET_BUCKET_CLASS, ADMIN_LIST_SNAPSHOTS,    ADMIN_CREATE_SNAPSHOT,
+        ADMIN_DELETE_SNAPSHOT,  ADMIN_RESTORE_SNAPSHOT,  ADMIN_LIST_USERS,
+        ADMIN_CREATE_USER,      ADMIN_DELETE_USER,       ADMIN_ENABLE_USER,
+        ADMIN_DISABLE_USER,     ADMIN_ADD_USER_TO_GROUP, ADMIN_REMOVE_USER_FROM_GROUP,
+        ADMIN_GET_POLICY,       ADMIN_CREATE_POLICY,     ADMIN_DELETE_POLICY,
+        ADMIN_ATTACH_POLICY,    ADMIN_LIST_KEYS,         ADMIN_CREATE_KEY,
+        ADMIN_REMOVE_KEY,       ADMIN_UPDATE_KEY,
+    };
+    for (size_t i = 0; i < COUNT_OF(actions); i++)
+        if (strcmp(name, NAMES[actions[i]]) == 0)
+            return true;
+    return false;
 }
 
 bool s3_admin_action_exists(struct slice name)

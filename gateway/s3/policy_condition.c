@@ -1,4 +1,5 @@
 /* Condition operators (IAM User Guide, "IAM JSON policy elements: Condition operators"). */
+#include "base/mem.h"
 #include "policy_private.h"
 #include "s3/date.h"
 #include "s3/minio_request.h"
@@ -318,13 +319,27 @@ static bool is_key_of_named_service(const struct policy_statement *statement, st
     return false;
 }
 
+/* PROVIDER:CLAIM, for a claim that Shale records. */
+static bool is_key_of_provider(const struct policy_statement *statement, struct slice key)
+{
+    const uint8_t *colon = memrchr(key.data, ':', key.bytes);
+    if (colon == NULL || json_object_get(statement->principals, "Federated") == NULL)
+        return false;
+    AUTO_STRING claim =
+        mem_format("jwt%.*s", SLICE_PRINT(slice_skip(key, (size_t)(colon - key.data))));
+    return s3_policy_key_find(slice_of_text(claim)) != NULL;
+}
+
 static enum s3_error check_key(struct policy_parser *parser,
                                const struct policy_statement *statement, bool is_evaluated,
                                struct slice name)
 {
     const struct s3_policy_key *key =
         name.bytes > POLICY_KEY_BYTES_MAX ? NULL : s3_policy_key_find(name);
-    if (key == NULL && is_evaluated && !is_key_of_named_service(statement, name))
+    /* The caller of a trust policy has no claims under these names, so a Deny would lapse. */
+    if (parser->is_trust
+            ? (key == NULL ? !is_key_of_provider(statement, name) : key->source == S3_KEY_CLAIM)
+            : key == NULL && is_evaluated && !is_key_of_named_service(statement, name))
         return policy_reject(parser, "Policy has an invalid condition key", name);
     /* Such a policy may have been stored before admin actions were evaluated. */
     if (key == NULL && policy_names_admin_action(statement))

@@ -9,10 +9,21 @@ bool s3_policy_is_of_minio(struct slice stored)
     return slice_starts_with(stored, SLICE_LITERAL("{" S3_POLICY_MARK));
 }
 
+bool policy_knows_iam(struct slice stored)
+{
+    static_assert(sizeof S3_POLICY_IAM_MARK == sizeof S3_POLICY_MARK);
+    return slice_starts_with(stored, SLICE_LITERAL("{" S3_POLICY_IAM_MARK));
+}
+
+bool s3_policy_needs_iam(const struct s3_policy *policy)
+{
+    return policy->needs_iam && !policy->knows_iam && policy->translation == NULL;
+}
+
 bool policy_is_marked(struct slice stored)
 {
     static_assert(sizeof S3_POLICY_CLAIMS_MARK == sizeof S3_POLICY_MARK);
-    return s3_policy_is_of_minio(stored) ||
+    return s3_policy_is_of_minio(stored) || policy_knows_iam(stored) ||
            slice_starts_with(stored, SLICE_LITERAL("{" S3_POLICY_CLAIMS_MARK));
 }
 
@@ -42,13 +53,6 @@ static enum s3_error new_plain(struct slice text, struct slice bucket, struct s3
     return S3_OK;
 }
 
-static enum s3_error new_of_json(const json_t *document, struct slice bucket,
-                                 struct s3_failure *failure, struct s3_policy **out_policy)
-{
-    AUTO_STRING text = json_dumps(document, JSON_COMPACT | JSON_ENSURE_ASCII);
-    return new_plain(slice_of_text(text), bucket, failure, out_policy);
-}
-
 enum s3_error s3_policy_new_as(enum s3_policy_form form, struct slice text, struct slice bucket,
                                struct s3_failure *failure, struct s3_policy **out_policy)
 {
@@ -59,9 +63,11 @@ enum s3_error s3_policy_new_as(enum s3_policy_form form, struct slice text, stru
         return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY, "Invalid dialect: expected \"aws\"");
     if (dialect != NULL && form != S3_POLICY_MARKED) { /* earlier releases refuse the member */
         (void)json_object_del(document, S3_POLICY_DIALECT);
-        return new_of_json(document, bucket, failure, out_policy);
+        AUTO_STRING rest = json_dumps(document, JSON_COMPACT | JSON_ENSURE_ASCII);
+        return s3_policy_new_as(form, slice_of_text(rest), bucket, failure, out_policy);
     }
     if (dialect != NULL || form == S3_POLICY_PLAIN || json_object_size(document) == 0)
         return new_plain(text, bucket, failure, out_policy);
-    return new_marked(S3_POLICY_MARK, text, bucket, failure, out_policy);
+    return new_marked(form == S3_POLICY_MARKED ? S3_POLICY_MARK : S3_POLICY_IAM_MARK, text, bucket,
+                      failure, out_policy);
 }

@@ -135,6 +135,9 @@ static enum s3_error check_actions(struct policy_parser *parser,
     for (size_t i = 0; i < policy_list_count(statement->actions); i++) {
         struct slice action = json_text_string(policy_list_at(statement->actions, i));
         bool has_prefix = slice_starts_with(action, SLICE_LITERAL("s3:"));
+        bool needs_iam = policy_action_needs_iam(action);
+        parser->policy->needs_iam |= needs_iam && !statement->denies && !statement->not_actions;
+        kinds.is_evaluated |= needs_iam && parser->policy->knows_iam;
         /* A translation has long lists of actions, which it has checked itself. */
         if (has_prefix && (parser->is_stored || parser->policy->translation != NULL)) {
             kinds = (struct action_kinds){true, !statement->not_actions};
@@ -224,7 +227,7 @@ static enum s3_error read_effect(struct policy_parser *parser, json_t *effect, b
 
 static enum s3_error check_principals(struct policy_parser *parser, json_t *principals)
 {
-    if (parser->bucket.data == NULL)
+    if (!parser->policy->of_bucket)
         return principals == NULL
                    ? S3_OK
                    : policy_reject_word(parser,
@@ -233,6 +236,23 @@ static enum s3_error check_principals(struct policy_parser *parser, json_t *prin
                                         "Policy document should not specify a principal.", NO_ITEM);
     return principals == NULL ? policy_reject(parser, "Missing required field Principal", NO_ITEM)
                               : policy_principals_check(parser, principals);
+}
+
+/* Keys that only a federated principal has are checked by their claim. */
+static enum s3_error check_trust(struct policy_parser *parser,
+                                 const struct policy_statement *statement)
+{
+    if (statement->resources != NULL || statement->not_principals)
+        return policy_reject(
+            parser, "Has prohibited field",
+            slice_of_text(statement->not_principals ? "NotPrincipal" : "Resource"));
+    for (size_t i = 0; i < policy_list_count(statement->actions); i++) {
+        struct slice action = json_text_string(policy_list_at(statement->actions, i));
+        if (!slice_equal_nocase(slice_first(action, strlen("sts:")), SLICE_LITERAL("sts:")))
+            return policy_reject(parser, "A trust policy can name only actions of STS: found",
+                                 action);
+    }
+    return policy_conditions_check(parser, statement, true);
 }
 
 static enum s3_error read_statement(struct policy_parser *parser, json_t *object,
@@ -259,6 +279,8 @@ static enum s3_error read_statement(struct policy_parser *parser, json_t *object
     if (out->actions == NULL)
         return policy_reject(parser, "Missing required field Action", NO_ITEM);
     TRY(check_actions(parser, out, &kinds));
+    if (parser->is_trust)
+        return check_trust(parser, out);
     if (out->resources != NULL)
         TRY(policy_resources_check(parser, out->resources, kinds.names_s3_action, &scope));
     else if (kinds.is_evaluated) /* MinIO's admin: and kms: statements have none */
@@ -381,8 +403,11 @@ static enum s3_error parse(struct policy_parser *parser, struct slice text,
     json_t *document = NULL;
     TRY(policy_read_json(&text, parser->failure, &document));
     AUTO(s3_policy) policy = mem_alloc(sizeof *policy + text.bytes);
-    *policy = (struct s3_policy){
-        .reference_count = 1, .document = document, .of_bucket = parser->bucket.data != NULL};
+    *policy = (struct s3_policy){.reference_count = 1,
+                                 .document = document,
+                                 .of_bucket = parser->bucket.data != NULL || parser->is_trust,
+                                 .is_trust = parser->is_trust,
+                                 .knows_iam = parser->is_trust || policy_knows_iam(text)};
     memcpy(policy + 1, text.data, text.bytes);
     policy->text = slice_of(policy + 1, text.bytes);
     parser->policy = policy;
@@ -400,6 +425,19 @@ enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_fa
 enum s3_error s3_policy_load(struct slice text, struct slice bucket, struct s3_policy **out_policy)
 {
     return parse(&(struct policy_parser){.bucket = bucket, .is_stored = true}, text, out_policy);
+}
+
+enum s3_error s3_trust_policy_new(struct slice text, struct s3_failure *failure,
+                                  struct s3_policy **out_policy)
+{
+    AUTO(s3_policy) policy = NULL;
+    struct policy_parser parser = {.is_trust = true, .failure = failure};
+    TRY(parse(&parser, text, &policy));
+    if (json_object_get(policy->document, S3_POLICY_DIALECT) != NULL)
+        return policy_reject(&(struct policy_parser){.failure = failure}, "Unknown field",
+                             SLICE_LITERAL(S3_POLICY_DIALECT));
+    *out_policy = TAKE(policy);
+    return S3_OK;
 }
 
 enum s3_error s3_policy_check_storable(const struct s3_policy *policy, struct s3_failure *failure)

@@ -29,7 +29,7 @@ void s3_policy_name_prefixes(const struct s3_policy *policy,
         json_t *keys;
         json_t *values;
         /* The prefixes of other users must not use up the caller's bounded list. */
-        if (policy->of_bucket && !policy_principals_apply(statement, question))
+        if (policy->of_bucket && !policy_principals_apply(policy, statement, question))
             continue;
         json_object_foreach(statement->conditions, comparison, keys)
         {

@@ -1,7 +1,7 @@
 /* Principal and NotPrincipal (IAM User Guide, "AWS JSON policy elements: Principal").
  *
- * An account number, alone or in an ARN, is not compared, so that policies written for AWS keep
- * naming the same users. */
+ * In a policy of the default account, any account number but a team's means that account, so that
+ * policies written for AWS name its users. A name without a number is of the policy's account. */
 #include "base/mem.h"
 #include "policy_private.h"
 #include "s3/statement.h"
@@ -33,13 +33,51 @@ static struct slice principal_name(struct slice text)
     return text;
 }
 
-static bool is_account(struct slice text)
+static bool is_number(struct slice text)
 {
     size_t digits = 0;
     while (digits < text.bytes && text.data[digits] >= '0' && text.data[digits] <= '9')
         digits++;
-    bool is_number = digits == text.bytes && digits == strlen(S3_ACCOUNT_ID);
-    return is_number || slice_equal_text(arn_resource(text), "root");
+    return digits == text.bytes && digits == strlen(S3_ACCOUNT_ID);
+}
+
+bool s3_is_team_number(struct slice text)
+{
+    return slice_starts_with(text, SLICE_LITERAL(S3_TEAM_NUMBER_PREFIX)) && is_number(text);
+}
+
+struct slice s3_arn_account(struct slice text)
+{
+    if (!slice_starts_with(text, SLICE_LITERAL("arn:")))
+        return slice_of("", 0);
+    for (unsigned i = 0; i < 4; i++)
+        (void)slice_take_field(&text, ':');
+    return slice_take_field(&text, ':');
+}
+
+static bool is_account(struct slice text)
+{
+    return is_number(text) || slice_equal_text(arn_resource(text), "root");
+}
+
+static struct slice number_in(struct slice text)
+{
+    return is_number(text) ? text : s3_arn_account(text);
+}
+
+static struct slice or_default(struct slice number)
+{
+    return number.bytes > 0 ? number : SLICE_LITERAL(S3_ACCOUNT_ID);
+}
+
+/* Whether a principal in a policy of the account `owner` is one of `account` (I740). */
+static bool is_of_account(struct slice text, bool knows_iam, struct slice owner,
+                          struct slice account)
+{
+    struct slice number = number_in(text);
+    bool counts =
+        knows_iam && number.bytes > 0 && (s3_is_team_number(number) || s3_is_team_number(owner));
+    return slice_equal(or_default(counts ? number : owner), or_default(account));
 }
 
 static bool has_resource_type(struct slice text, const char *type)
@@ -79,6 +117,7 @@ static enum s3_error check_list(struct policy_parser *parser, json_t *list, bool
             return policy_reject(parser, problem, text);
         if (is_local && !can_name_caller(text))
             policy_note_ineffective(parser, problem, text);
+        parser->policy->needs_iam |= is_local && s3_is_team_number(number_in(text));
     }
     return S3_OK;
 }
@@ -144,24 +183,47 @@ static bool names_caller(struct slice text, const struct s3_policy_question *que
     if (has_resource_type(text, "assumed-role/"))
         return is_session(slice_skip(arn_resource(text), strlen("assumed-role/")), question,
                           restricts);
-    if (is_account(text) && (question->is_root || (restricts && question->user.bytes > 0)))
+    if (is_account(text) &&
+        (question->is_root || ((restricts || question->is_delegated) && question->user.bytes > 0)))
         return true;
     struct slice name = principal_name(text);
-    return slice_equal(name, question->user) || slice_equal(name, question->access_key) ||
+    return slice_equal(name, question->user) ||
+           ((restricts || !question->key_only_restricts) &&
+            slice_equal(name, question->access_key)) ||
            (has_resource_type(text, "role/") && slice_equal(name, question->role));
 }
 
-bool policy_principals_apply(const struct policy_statement *statement,
+static bool names_provider(json_t *principals, struct slice provider)
+{
+    json_t *list = json_object_get(principals, "Federated");
+    struct slice type = SLICE_LITERAL("oidc-provider/");
+    for (size_t i = 0; i < policy_list_count(list); i++) {
+        struct slice text = json_text_string(policy_list_at(list, i));
+        if (slice_starts_with(arn_resource(text), type))
+            text = slice_skip(arn_resource(text), type.bytes);
+        if (slice_equal(text, provider))
+            return true;
+    }
+    return false;
+}
+
+bool policy_principals_apply(const struct s3_policy *policy,
+                             const struct policy_statement *statement,
                              const struct s3_policy_question *question)
 {
+    if (question->provider.bytes > 0) /* "*" stands for the callers of all accounts */
+        return names_provider(statement->principals, question->provider) ||
+               (statement->denies && policy_principals_are_everybody(statement->principals));
     bool restricts = statement->denies != statement->not_principals;
     bool named = policy_principals_are_everybody(statement->principals);
     json_t *lists[LIST_COUNT];
     local_lists(statement->principals, lists);
     for (unsigned i = 0; i < LIST_COUNT; i++)
-        for (size_t k = 0; !named && k < policy_list_count(lists[i]); k++)
-            named =
-                names_caller(json_text_string(policy_list_at(lists[i], k)), question, restricts);
+        for (size_t k = 0; !named && k < policy_list_count(lists[i]); k++) {
+            struct slice text = json_text_string(policy_list_at(lists[i], k));
+            named = names_caller(text, question, restricts) &&
+                    is_of_account(text, policy->knows_iam, question->owner, question->account);
+        }
     return named != statement->not_principals;
 }
 
@@ -175,7 +237,7 @@ static bool names_user(struct slice text, struct slice user)
     return slice_equal(slice_first(session, slice_find(session, '/')), user);
 }
 
-void statement_remove_user(json_t *statement, struct slice user)
+void statement_remove_user(json_t *statement, const struct removed_user *user)
 {
     const char *element = statement_denies(statement) ? "NotPrincipal" : "Principal";
     json_t *lists[LIST_COUNT];
@@ -183,10 +245,14 @@ void statement_remove_user(json_t *statement, struct slice user)
     for (unsigned i = 0; i < LIST_COUNT; i++) {
         for (size_t k = 0; k < policy_list_count(lists[i]); k++) {
             json_t *principal = policy_list_at(lists[i], k);
-            if (!json_is_string(principal) || !names_user(json_text_string(principal), user))
+            struct slice old = slice_of_text(json_string_value(principal));
+            if (!json_is_string(principal) || !names_user(old, user->name) ||
+                !is_of_account(old, user->knows_iam, user->owner, user->account))
                 continue;
-            AUTO_STRING text =
-                mem_format(STATEMENT_REMOVED_PREFIX "%s", json_string_value(principal));
+            /* Another account's policy must not become too long, which would stop the removal. */
+            bool is_foreign = !slice_equal(or_default(user->owner), or_default(user->account));
+            AUTO_STRING text = mem_format(STATEMENT_REMOVED_PREFIX "%.*s",
+                                          SLICE_PRINT(is_foreign ? user->name : old));
             (void)json_string_set(principal, text); /* only memory can fail */
         }
     }

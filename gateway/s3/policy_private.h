@@ -16,7 +16,10 @@ struct s3_policy {
     uint32_t reference_count;
     json_t *document;
     json_t *translation; /* which `statements` refer to, if the document is MinIO's; else NULL */
-    bool of_bucket;
+    bool of_bucket;      /* or of a role: its statements have principals */
+    bool is_trust;
+    bool knows_iam; /* it has S3_POLICY_IAM_MARK, or is a trust policy */
+    bool needs_iam;
     bool has_variables; /* version 2012-10-17 */
     uint32_t statement_count;
     struct policy_statement *statements;
@@ -35,13 +38,15 @@ struct policy_parser {
     struct s3_policy *policy;
     struct slice bucket; /* data NULL: an identity-based or session policy */
     struct s3_failure *failure;
+    bool is_trust;
     bool is_stored;            /* so it was valid when it was submitted */
     uint32_t statement_number; /* from 1; 0: outside the statements */
     struct slice sid;
 };
 
-/* Whether a stored text has either mark of s3/policy_dialect.h. */
+/* Whether a stored text has any mark of s3/policy_dialect.h, and whether it has that for IAM. */
 bool policy_is_marked(struct slice stored);
+bool policy_knows_iam(struct slice stored);
 /* Parse a document, and remove what precedes its brace from *given. S3_MALFORMED_POLICY. */
 enum s3_error policy_read_json(struct slice *given, struct s3_failure *failure, json_t **out_json);
 /* S3_MALFORMED_POLICY with the last of the notes of a translation that has failed. */
@@ -111,6 +116,9 @@ bool policy_actions_name(json_t *patterns, const char *prefix, const char *actio
  * Shale, MinIO or Amazon. Actions of further services are not checked. */
 bool policy_action_is_unknown(struct slice pattern);
 
+/* Whether an action, or a pattern by its prefix, is granted only by policies that know IAM. */
+bool policy_action_needs_iam(struct slice action);
+
 /* --- kms: actions (policy_kms.c) --- */
 
 /* Whether the statement denies the question's action on its key; `path` is that of the object. */
@@ -134,7 +142,8 @@ enum s3_error policy_principals_check(struct policy_parser *parser, json_t *prin
 /* Whether the element is the wildcard. */
 bool policy_principals_are_everybody(json_t *principals);
 /* Whether the statement applies to the caller. */
-bool policy_principals_apply(const struct policy_statement *statement,
+bool policy_principals_apply(const struct s3_policy *policy,
+                             const struct policy_statement *statement,
                              const struct s3_policy_question *question);
 
 /* --- resources (policy_resource.c) --- */

@@ -121,6 +121,13 @@ static bool misspells_service(struct slice pattern)
     return false;
 }
 
+bool policy_action_needs_iam(struct slice action)
+{
+    struct slice iam = SLICE_LITERAL("iam:"), account = SLICE_LITERAL("s3:PutAccount");
+    return slice_equal_nocase(slice_first(action, iam.bytes), iam) ||
+           slice_equal_nocase(slice_first(action, account.bytes), account);
+}
+
 bool policy_action_is_unknown(struct slice pattern)
 {
     static const char *const services[] = {"s3", "admin", "kms", "sts"};

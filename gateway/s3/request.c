@@ -356,13 +356,14 @@ enum s3_error s3_request_new(const struct s3_head *head, const struct s3_config 
     return S3_OK;
 }
 
-enum s3_error s3_request_new_admin(const struct s3_head *head, struct s3_failure *failure,
-                                   struct s3_request **out_request)
+static enum s3_error new_unrouted(const struct s3_head *head, struct slice bucket,
+                                  enum s3_operation operation, struct s3_failure *failure,
+                                  struct s3_request **out_request)
 {
     static const struct s3_config any_region = {0};
     AUTO(s3_request) request = empty_request(head, &any_region);
-    request->bucket = SLICE_LITERAL("minio"); /* so that no POST counts as a token request */
-    request->operation = S3_OP_LIST_BUCKETS;
+    request->bucket = bucket;
+    request->operation = operation;
     TRY(parse_method(request, failure));
     TRY(parse_target(request, failure));
     if (request->has_bad_escape)
@@ -372,6 +373,19 @@ enum s3_error s3_request_new_admin(const struct s3_head *head, struct s3_failure
     TRY(payload_parse(request, failure));
     *out_request = TAKE(request);
     return S3_OK;
+}
+
+enum s3_error s3_request_new_admin(const struct s3_head *head, struct s3_failure *failure,
+                                   struct s3_request **out_request)
+{
+    /* With a bucket, no POST counts as a token request. */
+    return new_unrouted(head, SLICE_LITERAL("minio"), S3_OP_LIST_BUCKETS, failure, out_request);
+}
+
+enum s3_error s3_request_new_control(const struct s3_head *head, struct s3_failure *failure,
+                                     struct s3_request **out_request)
+{
+    return new_unrouted(head, slice_of(NULL, 0), S3_OP_NONE, failure, out_request);
 }
 
 void s3_request_free(struct s3_request *request)

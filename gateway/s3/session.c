@@ -69,7 +69,7 @@ static bool decode_claims(struct decoder *decoder, struct session *out)
     out->name = decode_slice(decoder);
     out->subject = decode_slice(decoder);
     out->issued_ms = decode_varint(decoder);
-    return kind >= SESSION_TOKEN && kind <= SESSION_WEB_IDENTITY &&
+    return kind >= SESSION_TOKEN && kind <= SESSION_ASSUMED && kind != SESSION_UNSPECIFIED &&
            out->name.bytes <= SESSION_NAME_BYTES_MAX &&
            out->subject.bytes <= SESSION_SUBJECT_BYTES_MAX;
 }

@@ -277,7 +277,7 @@ static enum s3_error verify_v4(struct s3_request *request, struct slice secret, 
     canonical_v4(request, &canonical);
     if (request->operation == S3_OP_SECURITY_TOKEN)
         chain_signing_key(secret, request->credential.date, request->credential.region,
-                          SLICE_LITERAL("sts"), key);
+                          slice_of_text(request->credential.is_for_iam ? "iam" : "sts"), key);
     else
         signing_key(cache, secret, &request->credential, key);
     bool is_hex = text_parse_hex(request->claim.signature, provided, sizeof provided) == OK;

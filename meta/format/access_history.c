@@ -23,9 +23,10 @@ void access_history_deinit(struct access_history *history)
 const char *access_kind_name(enum access_kind kind)
 {
     static const char *const names[] = {
-        [ACCESS_OF_BUCKET] = "bucket", [ACCESS_USER] = "user",      [ACCESS_GROUP] = "group",
-        [ACCESS_POLICY] = "policy",    [ACCESS_KEY] = "access key", [ACCESS_TENANCY] = "setting"};
-    assert(kind <= ACCESS_TENANCY);
+        [ACCESS_OF_BUCKET] = "bucket",    [ACCESS_USER] = "user",      [ACCESS_GROUP] = "group",
+        [ACCESS_POLICY] = "policy",       [ACCESS_KEY] = "access key", [ACCESS_TENANCY] = "setting",
+        [ACCESS_ACCOUNT] = "team account"};
+    assert(kind <= ACCESS_ACCOUNT);
     assert(names[kind] != NULL);
     return names[kind];
 }
@@ -44,7 +45,7 @@ struct history_name access_history_name(enum access_kind kind, struct slice name
 static void walk_history(struct codec *codec, struct access_history *history)
 {
     codec_version(codec, HISTORY_VERSION);
-    CODEC_NUMBER(codec, history->kind, ACCESS_TENANCY);
+    CODEC_NUMBER(codec, history->kind, ACCESS_ACCOUNT);
     codec_text(codec, history->name, sizeof history->name);
     codec_number(codec, &history->changed_ms, UINT64_MAX);
     codec_count(codec, &history->count, FORMER_VALUES_MAX, 6);
@@ -63,7 +64,9 @@ enum err access_history_decode(struct slice record, struct access_history *histo
     struct codec codec = codec_reader(record);
     walk_history(&codec, history);
     TRY(codec_finish(&codec, "history of access"));
-    return history->kind != ACCESS_REVOCATIONS ? OK : FAIL(ERR_CORRUPT, "history of revocations");
+    return history->kind != ACCESS_REVOCATIONS && history->kind != ACCESS_HISTORY
+               ? OK
+               : FAIL(ERR_CORRUPT, "history of a record that has none");
 }
 
 /* One unknown value stands for all that it replaces, so it is in force as long as any of them. */

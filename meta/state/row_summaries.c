@@ -113,6 +113,10 @@ static enum err summarize(struct slice key, struct slice value, struct row_summa
     struct word_filter words = {0};
     if (has_words) /* the secret follows the user of a key */
         words = is_key ? filter_of(slice_first(text, slice_find(text, 0))) : filter_of_json(text);
+    if (strchr(row.bucket.owner, '/') != NULL) { /* not an access key, which most buckets share */
+        words = filter_of(slice_of_text(row.bucket.owner));
+        has_words = true;
+    }
     struct decoder in = decoder_of(slice_skip(key, 1));
     *out_summary = summary_new(key, has_words ? &words : NULL);
     (*out_summary)->bucket_id = is_config ? decode_key_u64(&in) : row.bucket.id;

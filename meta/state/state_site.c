@@ -154,7 +154,7 @@ static bool has_history(const struct command *command)
     if (command->type != COMMAND_ACCESS_PUT && command->type != COMMAND_ACCESS_REPLACE)
         return false;
     enum access_kind kind = command->access.kind;
-    return (kind >= ACCESS_USER && kind <= ACCESS_KEY) ||
+    return (kind >= ACCESS_USER && kind <= ACCESS_KEY) || kind == ACCESS_ACCOUNT ||
            (kind == ACCESS_TENANCY && slice_equal(command->access.name, DIALECT_RECORD_NAME));
 }
 

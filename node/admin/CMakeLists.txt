@@ -8,7 +8,8 @@ shale_module(node_admin
             request_format.c request_format_minio.c request_secrets.c
             usage_metrics.c admin_holds.c admin_problems.c
             admin_bucket_class.c admin_bucket_slashes.c admin_ranges.c admin_lost_found.c
-            admin_provision.c
+            admin_provision.c admin_accounts.c admin_scope.c
+            admin_bill.c admin_review.c admin_unused_keys.c
             admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c admin_tasks.c
             admin_range_recovery.c admin_stops.c admin_network.c

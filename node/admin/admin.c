@@ -7,6 +7,7 @@
 #include "admin_json.h"
 #include "admin_request.h"
 #include "admin_rights.h"
+#include "admin_scope.h"
 #include "base/mem.h"
 #include "runtime/deadline.h"
 
@@ -47,7 +48,7 @@ static void call_handler(struct io *io, const struct admin *admin, struct exchan
                          const struct admin_route *route, admin_handler_fn *handler,
                          const struct admin_caller *caller)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    AUTO_VALUE(admin_query) query = admin_query_for(exchange, caller);
     struct admin_call call = {
         .admin = admin,
         .node = admin->node,
@@ -82,6 +83,7 @@ static void run_for_caller(struct io *io, struct admin *admin, struct exchange *
                            const struct admin_route *route, const struct admin_caller *caller)
 {
     if (admin_authorize(io, admin->node, caller, exchange) &&
+        admin_check_scope(io, admin->node, caller, exchange) &&
         admin_check_delegation(io, caller, exchange))
         run_handler(io, admin, exchange, route, route->handle, caller);
     if (admin_route_changes(route))

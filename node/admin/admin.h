@@ -82,6 +82,22 @@ void admin_render_task_metrics(struct io *io, struct bytes *out);
 admin_handler_fn admin_list_access, admin_change_user, admin_set_group, admin_show_policy,
     admin_set_policy, admin_set_dialect, admin_make_key, admin_remove_access;
 
+/* --- admin_accounts.c --- */
+
+admin_handler_fn admin_list_accounts, admin_show_account, admin_set_account, admin_remove_account;
+
+/* --- admin_bill.c --- */
+
+admin_handler_fn admin_show_bill;
+
+/* --- admin_review.c --- */
+
+admin_handler_fn admin_review_bucket, admin_review_public;
+
+/* --- admin_unused_keys.c --- */
+
+admin_handler_fn admin_review_keys;
+
 /* --- admin_site.c --- */
 
 admin_handler_fn admin_show_site, admin_add_site, admin_switch_site, admin_cancel_site_change,

@@ -3,6 +3,7 @@
 #include "admin_call.h"
 #include "admin_keys.h"
 #include "admin_rights.h"
+#include "admin_scope.h"
 #include "base/array.h"
 #include "base/mem.h"
 #include "gateway/access_edit.h"
@@ -11,22 +12,14 @@
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
 #include "meta/iterators.h"
+#include "meta/key_options.h"
 #include "node/credentials.h"
+#include "s3/json_fields.h"
 #include "s3/web_token.h"
 
 #include <openssl/crypto.h>
 
 enum { LISTED_MAX = 100000 }; /* records of one kind */
-
-/* `body` is borrowed; NULL: an empty object. */
-static struct admin_result result_of(const struct access_editor *editor, enum err err, json_t *body)
-{
-    if (err == OK)
-        return admin_ok(body != NULL ? json_incref(body) : json_object());
-    AUTO_STRING outage = mem_format("metadata is unavailable: %s", err_text(err));
-    return admin_error(access_status(editor, err),
-                       editor->cause[0] != '\0' ? editor->cause : outage);
-}
 
 /* --- parameters --- */
 
@@ -38,7 +31,7 @@ static bool is_given(const struct admin_query *query, const char *parameter)
 static enum err check_name(struct access_editor *editor, enum access_kind kind,
                            const char *parameter, struct slice name)
 {
-    if (kind == ACCESS_USER ? is_external_user_name(name) || permissions_name_is_valid(name)
+    if (kind == ACCESS_USER ? is_external_user_name(name) || permissions_user_name_is_valid(name)
                             : permissions_policy_name_is_valid(name))
         return OK;
     return access_refuse(editor, ERR_INVALID, "invalid ?%s=: expected %s", parameter,
@@ -118,7 +111,7 @@ static struct admin_result change_record(struct io *io, const struct admin_call 
         err = access_record_change(&editor, kind, &change);
     json_auto_t *response =
         json_pack("{s:O*}", "removed", json_object_size(lost) > 0 ? lost : NULL);
-    return result_of(&editor, err, response);
+    return admin_edited(&editor, err, response);
 }
 
 struct admin_result admin_change_user(struct io *io, const struct admin_call *call)
@@ -143,7 +136,7 @@ static enum err set_policy(struct access_editor *editor, const struct admin_call
 struct admin_result admin_set_policy(struct io *io, const struct admin_call *call)
 {
     struct access_editor editor = access_editor_of(io, node_gateway(call->node));
-    return result_of(&editor, set_policy(&editor, call), NULL);
+    return admin_edited(&editor, set_policy(&editor, call), NULL);
 }
 
 struct admin_result admin_show_policy(struct io *io, const struct admin_call *call)
@@ -159,7 +152,7 @@ struct admin_result admin_show_policy(struct io *io, const struct admin_call *ca
     s3_policy_unmark(&text);
     json_auto_t *policy =
         err == OK ? json_loadb((const char *)text.data, text.bytes, 0, NULL) : NULL;
-    return result_of(&editor, err, policy);
+    return admin_edited(&editor, err, policy);
 }
 
 struct admin_result admin_set_dialect(struct io *io, const struct admin_call *call)
@@ -168,7 +161,7 @@ struct admin_result admin_set_dialect(struct io *io, const struct admin_call *ca
     enum err err = cluster_dialect_set(
         io, call->meta, slice_equal_text(admin_query_text(call->query, "dialect"), "minio"));
     gateway_forget_access(editor.gateway);
-    return result_of(&editor, err, NULL);
+    return admin_edited(&editor, err, NULL);
 }
 
 struct admin_result admin_remove_access(struct io *io, const struct admin_call *call)
@@ -181,9 +174,9 @@ struct admin_result admin_remove_access(struct io *io, const struct admin_call *
     enum access_kind kind = ACCESS_USER;
     while (kind < ACCESS_KEY && !is_given(call->query, parameters[kind]))
         kind++;
-    return result_of(&editor,
-                     access_remove(&editor, kind, admin_query_text(call->query, parameters[kind])),
-                     NULL);
+    return admin_edited(
+        &editor, access_remove(&editor, kind, admin_query_text(call->query, parameters[kind])),
+        NULL);
 }
 
 /* --- keys --- */
@@ -202,6 +195,19 @@ static bool has_only_owners_fields(const json_t *given, bool allows_pair)
     return count == json_object_size(given);
 }
 
+/* Access keys are global, so a team must not choose one, nor learn which are taken. */
+static enum err require_own_key(struct access_editor *editor, const struct admin_call *call,
+                                const char *access_key)
+{
+    AUTO_STRING user = NULL;
+    TRY(access_key_find_user(editor, slice_of_text(access_key), &user));
+    return user != NULL && slice_equal_text(admin_query_text(call->query, "user"), user)
+               ? OK
+               : access_refuse(editor, ERR_NOT_FOUND,
+                               "the user has no such key, and a team cannot choose the access key "
+                               "of a new one; let the server generate it");
+}
+
 /* The route has admitted an administrator, or the owner of the key, whom this restricts.
  * ERR_LOCKED: it may have responded. */
 static enum err authorize_fields(struct access_editor *editor, const struct admin_call *call,
@@ -210,6 +216,8 @@ static enum err authorize_fields(struct access_editor *editor, const struct admi
     const char *access_key = json_string_value(json_object_get(request->changes, "access_key"));
     bool allows_pair = request->must_exist;
     bool is_administrator = false;
+    if (account_is_team(admin_account(call)) && access_key != NULL)
+        TRY(require_own_key(editor, call, access_key));
     if (!request->must_exist && has_only_owners_fields(request->changes, false))
         return OK;
     TRY(admin_has_actions(editor->io, call->caller, call->exchange, &is_administrator));
@@ -222,7 +230,7 @@ static enum err authorize_fields(struct access_editor *editor, const struct admi
         return admin_authorize_by_actions(editor->io, call->node, call->caller, call->exchange)
                    ? OK
                    : ERR_LOCKED;
-    request->must_be_new = !request->must_exist;
+    request->must_be_new = request->is_self_named = !request->must_exist;
     return OK;
 }
 
@@ -339,8 +347,9 @@ static enum err make_key(struct access_editor *editor, const struct admin_call *
     TRY(access_key_store(editor, request));
     audit_key(call->node, admin_audit_record(call->caller, call->exchange), key->user,
               key->access_key);
-    *out_response = json_pack("{s:s, s:s, s:s*}", "user", key->user, "access_key", key->access_key,
-                              "secret_key", request->keeps_secret ? NULL : key->secret_key);
+    *out_response = json_pack(
+        "{s:o, s:s, s:s*}", "user", admin_json_name(call, slice_of_text(key->user)), "access_key",
+        key->access_key, "secret_key", request->keeps_secret ? NULL : key->secret_key);
     if (state.delegation != NULL)
         describe_maker(editor, key, *out_response);
     return OK;
@@ -351,22 +360,23 @@ struct admin_result admin_make_key(struct io *io, const struct admin_call *call)
     struct access_editor editor = access_editor_of(io, node_gateway(call->node));
     json_auto_t *response = NULL;
     enum err err = make_key(&editor, call, &response);
-    return call->exchange->responded ? ADMIN_RESPONDED : result_of(&editor, err, response);
+    return call->exchange->responded ? ADMIN_RESPONDED : admin_edited(&editor, err, response);
 }
 
 /* --- the list --- */
 
 /* NULL: it is listed already. */
-static json_t *describe(enum access_kind kind, struct slice name, struct slice value)
+static json_t *describe(const struct admin_call *call, enum access_kind kind, struct slice name,
+                        struct slice value)
 {
-    static const char *const internal[] = {"id",      "earlier", "matched",    "claims",
-                                           "account", "removed", "incarnation"};
-    json_auto_t *text = json_stringn((const char *)name.data, name.bytes);
+    static const char *const internal[] = {"id",      "earlier", "matched",     "claims",
+                                           "account", "removed", "incarnation", "created",
+                                           "path",    "tags",    "description", "session_seconds"};
+    json_auto_t *text = admin_json_name(call, name);
     if (kind == ACCESS_POLICY)
         return permissions_built_in(name).data == NULL ? TAKE(text) : NULL;
     if (kind == ACCESS_KEY)
-        return json_pack("{s:O, s:s%}", "access_key", text, "user", (const char *)value.data,
-                         value.bytes);
+        return json_pack("{s:O, s:o}", "access_key", text, "user", admin_json_name(call, value));
     json_t *record = json_loadb((const char *)value.data, value.bytes, 0, NULL);
     if (record == NULL)
         record = json_object();
@@ -376,24 +386,48 @@ static json_t *describe(enum access_kind kind, struct slice name, struct slice v
     return record;
 }
 
-static enum err list_records(struct io *io, struct meta_client *meta, bool with_key_options,
-                             json_t *response)
+/* The names of a team's records are adjacent, unlike those of its keys. */
+static enum err list_kind(struct io *io, const struct admin_call *call, enum access_kind kind,
+                          json_t *list)
+{
+    AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
+    AUTO_STRING start = account_qualify(admin_account(call), SLICE_LITERAL(""));
+    AUTO_VALUE(access_iterator) records = {.client = call->meta, .kind = kind};
+    if (kind == ACCESS_KEY)
+        records.selection = admin_select_keys(slice_of(NULL, 0), admin_account(call), &terms);
+    else
+        records.after = slice_of_text(start);
+    while (json_array_size(list) < LISTED_MAX && access_iterator_next(io, &records)) {
+        struct slice value = records.value;
+        if (kind == ACCESS_KEY)
+            value = listed_key_user(&(struct access_record){.value = value});
+        if (admin_sees(call, kind == ACCESS_KEY ? value : records.name))
+            (void)json_array_append_new(list,
+                                        describe(call, kind, records.name, value)); /* or NULL */
+        else if (kind != ACCESS_KEY)
+            break;
+    }
+    return records.err;
+}
+
+static enum err list_records(struct io *io, const struct admin_call *call, json_t *response)
 {
     static const char *const fields[] = {[ACCESS_USER] = "users",
                                          [ACCESS_GROUP] = "groups",
                                          [ACCESS_POLICY] = "policies",
                                          [ACCESS_KEY] = "keys"};
+    struct meta_client *meta = call->meta;
     for (enum access_kind kind = ACCESS_USER; kind <= ACCESS_KEY; kind++) {
-        AUTO_VALUE(access_iterator) records = {.client = meta, .kind = kind};
         json_t *list = json_object_get(response, fields[kind]);
-        if (kind == ACCESS_KEY && with_key_options) {
-            TRY(admin_keys_add(io, meta, slice_of(NULL, 0), slice_of(NULL, 0), LISTED_MAX, list));
-            continue;
-        }
-        while (json_array_size(list) < LISTED_MAX && access_iterator_next(io, &records))
-            (void)json_array_append_new(
-                list, describe(kind, records.name, records.value)); /* NULL is skipped */
-        TRY(records.err);
+        TRY(kind == ACCESS_KEY && admin_query_switch(call->query, "key-options")
+                ? admin_keys_add(io, meta, admin_account(call), slice_of(NULL, 0),
+                                 slice_of(NULL, 0), LISTED_MAX, list)
+                : list_kind(io, call, kind, list));
+    }
+    if (account_is_team(admin_account(call))) {
+        for (const char *const *name = PERMISSIONS_MANAGED; *name != NULL; name++)
+            (void)json_array_append_new(json_object_get(response, "policies"), json_string(*name));
+        return OK;
     }
     enum cluster_dialect dialect = DIALECT_UNSET;
     TRY(cluster_dialect_find(io, meta, &dialect));
@@ -408,7 +442,6 @@ struct admin_result admin_list_access(struct io *io, const struct admin_call *ca
     struct access_editor editor = access_editor_of(io, node_gateway(call->node));
     json_auto_t *response = json_pack("{s:[], s:[], s:[s, s, s], s:[]}", "users", "groups",
                                       "policies", "readonly", "readwrite", "writeonly", "keys");
-    enum err err =
-        list_records(io, call->meta, admin_query_switch(call->query, "key-options"), response);
-    return result_of(&editor, err, response);
+    enum err err = list_records(io, call, response);
+    return admin_edited(&editor, err, response);
 }

@@ -3,6 +3,7 @@
 
 #include "admin_json.h"
 #include "base/mem.h"
+#include "gateway/access_edit.h"
 
 enum { CAUSE_BYTES_MAX = 4096 };
 
@@ -40,6 +41,15 @@ struct admin_result admin_failure_of(const char *action, enum err err)
     if (err == ERR_OUTCOME_UNKNOWN)
         return admin_failure(503, action, "the change may or may not have been stored; repeat it");
     return admin_failure(503, action, "%s; try again when the cluster is ready", err_text(err));
+}
+
+struct admin_result admin_edited(const struct access_editor *editor, enum err err, json_t *body)
+{
+    if (err == OK)
+        return admin_ok(body != NULL ? json_incref(body) : json_object());
+    AUTO_STRING outage = mem_format("metadata is unavailable: %s", err_text(err));
+    return admin_error(access_status(editor, err),
+                       editor->cause[0] != '\0' ? editor->cause : outage);
 }
 
 void admin_respond(struct io *io, struct exchange *exchange, struct admin_result result)

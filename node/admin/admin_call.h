@@ -31,6 +31,10 @@ struct admin_result admin_failure(unsigned status, const char *action, const cha
 /* The same for an error that means nothing specific to the route: 409 during an upgrade, or 503. */
 struct admin_result admin_failure_of(const char *action, enum err err)
     __attribute__((warn_unused_result));
+struct access_editor;
+/* The result of a change by that editor. `body` is borrowed; NULL is an empty object. */
+struct admin_result admin_edited(const struct access_editor *editor, enum err err, json_t *body)
+    __attribute__((warn_unused_result));
 /* For the dispatcher and for streams. Takes `result`. */
 void admin_respond(struct io *io, struct exchange *exchange, struct admin_result result);
 /* For the dispatcher and for routes with plain text. */

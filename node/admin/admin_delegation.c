@@ -3,6 +3,7 @@
 
 #include "admin_json.h"
 #include "admin_request.h"
+#include "admin_scope.h"
 #include "base/mem.h"
 #include "runtime/deadline.h"
 
@@ -17,7 +18,7 @@ static enum s3_error check(struct io *io, const struct admin_caller *caller,
                            const struct exchange *exchange, struct s3_failure *failure)
 {
     const struct admin_route *route = admin_route_find(exchange);
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    AUTO_VALUE(admin_query) query = admin_query_for(exchange, caller);
     AUTO(delegation) delegation = NULL;
     bool removes = route->handle == admin_remove_access;
     bool sets_subjects = (route->handle == admin_change_user || route->handle == admin_set_group) &&

@@ -2,6 +2,7 @@
 #include "admin_keys.h"
 
 #include "admin_json.h"
+#include "admin_scope.h"
 #include "base/mem.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/key_options.h"
@@ -34,6 +35,7 @@ enum err admin_key_describe(struct io *io, struct meta_client *meta, struct slic
 
 struct key_page {
     struct meta_client *meta;
+    const struct account_id *scope;
     struct slice user;
     const struct access_record *records;
     json_t *keys[META_ACCESS_LIST_MAX];
@@ -43,35 +45,46 @@ static enum err describe_listed(struct io *io, uint32_t index, void *context)
 {
     struct key_page *page = context;
     const struct access_record *listed = &page->records[index];
-    if (page->user.data != NULL && !slice_equal(listed_key_user(listed), page->user))
+    struct slice user = listed_key_user(listed), local = account_local_name(page->scope, user);
+    if ((page->user.data != NULL && !slice_equal(user, page->user)) ||
+        (account_is_team(page->scope) && local.bytes == user.bytes))
         return OK;
     enum err err = key_describe_listed(io, page->meta, listed, &page->keys[index]);
+    if (err == OK && account_is_team(page->scope)) /* only memory can fail */
+        (void)json_object_set_new(page->keys[index], "user",
+                                  json_stringn((const char *)local.data, local.bytes));
     return err == ERR_NOT_FOUND ? OK : err; /* removed since it was listed */
 }
 
 /* The keys that need further reads make them together, and so share round trips. */
-static enum err add_page(struct io *io, struct meta_client *meta, struct slice user,
-                         const struct access_page *listed, json_t *keys)
+static enum err add_page(struct io *io, struct meta_client *meta, const struct account_id *scope,
+                         struct slice user, const struct access_page *listed, json_t *keys)
 {
-    struct key_page page = {.meta = meta, .user = user, .records = listed->records};
+    struct key_page page = {.meta = meta, .scope = scope, .user = user, .records = listed->records};
     enum err err = fan_out_try(io, listed->count, META_ACCESS_LIST_MAX, describe_listed, &page);
     for (uint32_t i = 0; i < listed->count; i++)
         (void)json_array_append_new(keys, page.keys[i]); /* NULL is skipped */
     return err;
 }
 
-enum err admin_keys_add(struct io *io, struct meta_client *meta, struct slice user,
-                        struct slice after, size_t max, json_t *keys)
+struct selection admin_select_keys(struct slice user, const struct account_id *scope,
+                                   struct bytes *terms)
+{
+    struct slice word = user.data != NULL ? user : slice_of_text(scope->name);
+    selection_add(terms, SELECT_WORD, word);
+    return word.bytes > 0 ? selection_of(0, terms) : (struct selection){0};
+}
+
+enum err admin_keys_add(struct io *io, struct meta_client *meta, const struct account_id *scope,
+                        struct slice user, struct slice after, size_t max, json_t *keys)
 {
     AUTO(access_page) page = NULL;
     AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
-    selection_add(&terms, SELECT_WORD, user);
-    struct selection selection =
-        user.data != NULL ? selection_of(0, &terms) : (struct selection){0};
+    struct selection selection = admin_select_keys(user, scope, &terms);
     do {
         AUTO(access_page) former = TAKE(page); /* holds `after` */
         TRY(meta_access_select(io, meta, ACCESS_KEY, selection, after, &page));
-        TRY(add_page(io, meta, user, page, keys));
+        TRY(add_page(io, meta, scope, user, page, keys));
         if (page->truncated)
             after = page->records[page->count - 1].name;
     } while (page->truncated && json_array_size(keys) < max);
@@ -80,37 +93,37 @@ enum err admin_keys_add(struct io *io, struct meta_client *meta, struct slice us
     return OK;
 }
 
-enum err admin_keys_of(struct io *io, struct meta_client *meta, struct slice user,
-                       json_t **out_keys)
+enum err admin_keys_of(struct io *io, struct meta_client *meta, const struct account_id *scope,
+                       struct slice user, json_t **out_keys)
 {
     SCOPED_DETACHED_TIMEOUT(io, METADATA_TIMEOUT_NS);
     json_auto_t *keys = json_array();
     assert(user.data != NULL);
-    TRY(admin_keys_add(io, meta, user, slice_of(NULL, 0), SIZE_MAX, keys));
+    TRY(admin_keys_add(io, meta, scope, user, slice_of(NULL, 0), SIZE_MAX, keys));
     *out_keys = json_incref(keys);
     return OK;
 }
 
 /* ERR_NOT_FOUND: there is no such user. */
-static enum err find_keys(struct io *io, struct meta_client *meta, struct slice user,
-                          json_t **out_keys)
+static enum err find_keys(struct io *io, struct meta_client *meta, const struct account_id *scope,
+                          struct slice user, json_t **out_keys)
 {
     AUTO_VALUE(bytes) record = {.max = META_ACCESS_VALUE_BYTES_MAX};
     if (user.bytes > META_ACCESS_NAME_BYTES_MAX)
         return ERR_NOT_FOUND;
     TRY(meta_access_find(io, meta, ACCESS_USER, user, &record));
-    return admin_keys_of(io, meta, user, out_keys);
+    return admin_keys_of(io, meta, scope, user, out_keys);
 }
 
 /* One page of the keys of all users. */
 static struct admin_result list_all_keys(struct io *io, struct meta_client *meta,
-                                         struct slice after)
+                                         const struct account_id *scope, struct slice after)
 {
     if (after.bytes > META_ACCESS_NAME_BYTES_MAX)
         return admin_error(400, "cannot list the keys: ?after= is too long for an access key");
     SCOPED_TIMEOUT(io, METADATA_TIMEOUT_NS);
     json_auto_t *keys = json_array();
-    enum err err = admin_keys_add(io, meta, slice_of(NULL, 0), after, PAGE_KEYS_MAX, keys);
+    enum err err = admin_keys_add(io, meta, scope, slice_of(NULL, 0), after, PAGE_KEYS_MAX, keys);
     if (err != OK)
         return admin_failure_of("list the keys", err);
     json_t *last = json_array_get(keys, PAGE_KEYS_MAX - 1);
@@ -121,9 +134,11 @@ static struct admin_result list_all_keys(struct io *io, struct meta_client *meta
 struct admin_result admin_list_keys(struct io *io, const struct admin_call *call)
 {
     if (admin_query_text(call->query, "user").data == NULL)
-        return list_all_keys(io, call->meta, admin_query_text(call->query, "after"));
+        return list_all_keys(io, call->meta, admin_account(call),
+                             admin_query_text(call->query, "after"));
     json_t *keys = NULL;
-    enum err err = find_keys(io, call->meta, admin_query_text(call->query, "user"), &keys);
+    enum err err = find_keys(io, call->meta, admin_account(call),
+                             admin_query_text(call->query, "user"), &keys);
     if (err == OK)
         return admin_ok(json_pack("{s:o}", "keys", keys));
     if (err == ERR_NOT_FOUND)
@@ -135,8 +150,8 @@ enum err admin_users_choose_keys(struct io *io, struct meta_client *meta, bool *
 {
     enum cluster_dialect dialect = DIALECT_UNSET;
     TRY(cluster_dialect_find(io, meta, &dialect));
-    *out_choose = dialect == DIALECT_MINIO;
-    return OK;
+    *out_choose = false;
+    return dialect == DIALECT_MINIO ? accounts_are_available(io, meta, out_choose) : OK;
 }
 
 /* --- root's further keys --- */

@@ -11,11 +11,15 @@ enum err admin_key_describe(struct io *io, struct meta_client *meta, struct slic
                             json_t **out_key);
 /* Add such descriptions of the keys behind `after` to an array, until it has `max`. If `user` has
  * data, only its keys are added. */
-enum err admin_keys_add(struct io *io, struct meta_client *meta, struct slice user,
-                        struct slice after, size_t max, json_t *keys);
+enum err admin_keys_add(struct io *io, struct meta_client *meta, const struct account_id *scope,
+                        struct slice user, struct slice after, size_t max, json_t *keys);
 /* The array of such objects, which the caller releases. Reads the keys of all users. */
-enum err admin_keys_of(struct io *io, struct meta_client *meta, struct slice user,
-                       json_t **out_keys);
+enum err admin_keys_of(struct io *io, struct meta_client *meta, const struct account_id *scope,
+                       struct slice user, json_t **out_keys);
+
+/* A selection for those, which borrows the empty `terms`. */
+struct selection admin_select_keys(struct slice user, const struct account_id *scope,
+                                   struct bytes *terms);
 
 admin_handler_fn admin_list_keys;
 
@@ -25,5 +29,6 @@ enum err admin_provide_user_of_root(const struct node *node, struct access_edito
                                     struct principal *caller);
 
 /* Whether users may choose the access key and secret of their own new keys, as mc always does. That
- * needs MinIO's dialect from the start, in which policies give a key nothing for its name. */
+ * needs MinIO's dialect from the start, and hosts that give such a key nothing for its name
+ * (gateway/key_options.h). */
 enum err admin_users_choose_keys(struct io *io, struct meta_client *meta, bool *out_choose);

@@ -2,6 +2,7 @@
 #include "admin_call.h"
 
 #include "admin_json.h"
+#include "admin_scope.h"
 #include "gateway/access_edit.h"
 #include "gateway/bucket.h"
 #include "gateway/permissions.h"
@@ -99,8 +100,8 @@ static struct admin_result serve_user(struct io *io, const struct admin_call *ca
             &editor, ACCESS_USER,
             &(struct record_change){.name = name, .must_exist = true, .limits = change});
     if (err == OK)
-        return admin_ok(
-            describe("user", name, change != NULL ? *change : permissions_limits_in(record)));
+        return admin_ok(describe("user", account_local_name(admin_account(call), name),
+                                 change != NULL ? *change : permissions_limits_in(record)));
     return editor.cause[0] != '\0' ? admin_error(access_status(&editor, err), editor.cause)
                                    : admin_failure_of(action_of(change), err);
 }

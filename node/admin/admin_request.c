@@ -38,6 +38,8 @@ struct admin_query admin_query_of(const struct exchange *exchange)
 void admin_query_deinit(struct admin_query *query)
 {
     bytes_deinit(&query->arena);
+    for (uint32_t i = 0; i < ADMIN_PARAMETERS_MAX; i++)
+        mem_free(query->qualified[i]);
 }
 
 struct slice admin_query_text(const struct admin_query *query, const char *name)

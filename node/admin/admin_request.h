@@ -10,6 +10,7 @@ enum { ADMIN_PARAMETERS_MAX = 16 };
 struct admin_query {
     struct bytes arena;
     struct s3_pair pairs[ADMIN_PARAMETERS_MAX];
+    char *qualified[ADMIN_PARAMETERS_MAX]; /* owns the values that admin_scope.h has replaced */
     uint32_t count;
     bool is_malformed; /* then it has no pairs */
 };

@@ -4,6 +4,7 @@
 #include "admin_json.h"
 #include "admin_keys.h"
 #include "admin_request.h"
+#include "admin_scope.h"
 #include "base/mem.h"
 #include "runtime/deadline.h"
 
@@ -102,7 +103,7 @@ static enum err check_owner(struct io *io, const struct check *check, struct sli
 static enum err check_key_count(struct io *io, const struct check *check, struct slice user)
 {
     json_t *keys = NULL;
-    TRY(admin_keys_of(io, node_meta_client(check->node), user, &keys));
+    TRY(admin_keys_of(io, node_meta_client(check->node), &DEFAULT_ACCOUNT, user, &keys));
     size_t count = json_array_size(keys);
     json_decref(keys);
     return count < ADMIN_OWN_KEYS_MAX ? OK : ERR_LIMIT;
@@ -155,8 +156,9 @@ enum err admin_has_actions(struct io *io, const struct admin_caller *caller,
 {
     SCOPED_TIMEOUT(io, METADATA_TIMEOUT_NS);
     AUTO_VALUE(check)
-    check = {
-        .caller = caller, .route = admin_route_find(exchange), .query = admin_query_of(exchange)};
+    check = {.caller = caller,
+             .route = admin_route_find(exchange),
+             .query = admin_query_for(exchange, caller)};
     enum err err = has_every_right(caller) ? OK : require_actions(io, &check);
     TRY(err == ERR_PRECONDITION ? OK : err);
     *out_has = err == OK;
@@ -174,7 +176,7 @@ static bool admit(struct io *io, struct node *node, const struct admin_caller *c
         .caller = caller,
         .exchange = exchange,
         .route = admin_route_find(exchange),
-        .query = admin_query_of(exchange),
+        .query = admin_query_for(exchange, caller),
     };
     assert(check.route != NULL);
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);

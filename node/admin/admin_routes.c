@@ -14,6 +14,7 @@
 #include "admin_snapshots.h"
 #include "admin_traffic.h"
 #include "admin_usage.h"
+#include "gateway/access_edit.h"
 #include "gateway/target_definition.h"
 #include "load_list.h"
 #include "meta/planned_stops.h"
@@ -27,6 +28,7 @@
 #define POST(route, handler) .method = "POST", .path = (route), HANDLER(handler)
 #define PRIMARY_POST(route, handler) POST(route, handler), .needs_primary = true
 #define PUBLIC .access = ROUTE_PUBLIC
+#define TEAMS .for_teams = true
 #define PROBE .access = ROUTE_PROBE, .ignores_query = true, .serves_while_starting = true
 #define STATUS .needs = NEEDS(SERVER_INFO), PUBLIC, .ignores_query = true
 #define TAKES(...) .parameters = (const struct admin_parameter[]){__VA_ARGS__, {0}}
@@ -45,6 +47,8 @@
  * and "nothing" to others. */
 #define LIMIT(text) NUMBER(text, 1, UINT64_C(1) << 53), OR("none")
 #define NAME {TEXT("name"), REQUIRED}
+#define RECORD(text) TEXT(text), .names_record = true
+#define RECORD_NAME {RECORD("name"), REQUIRED}
 #define BUCKET {TEXT("bucket"), REQUIRED}
 #define ESTIMATE {SWITCH("dry-run")}, {SWITCH("allow-lower-parity")}
 #define IDENTITIES {LIST("identities"), .needs = NEEDS(CREATE_KEY)}, \
@@ -122,9 +126,9 @@ const struct admin_route ADMIN_ROUTES[] = {
      .needs = NEEDS(SERVER_INFO) | NEEDS(PROMETHEUS) | NEEDS(SERVER_TRACE),
      TAKES({TEXT("host")})},
     /* Users need no right to ask about themselves; see admin_rights.c. */
-    {GET("/access/explain", admin_explain), .needs = NEEDS(LIST_USERS) | NEEDS(GET_POLICY),
-     .timeout_s = 10, TAKES({TEXT("user"), REQUIRED}, {TEXT("action"), REQUIRED}, {TEXT("bucket")},
-                            {TEXT("key")}, {LIST("prefix")})},
+    {GET("/access/explain", admin_explain), TEAMS, .needs = NEEDS(LIST_USERS) | NEEDS(GET_POLICY),
+     .timeout_s = 10, TAKES({RECORD("user"), REQUIRED}, {TEXT("action"), REQUIRED},
+                            {TEXT("bucket")}, {TEXT("key")}, {LIST("prefix")})},
 
     {GET("/redundancy", admin_show_redundancy), STATUS, .timeout_s = 15},
     {POST("/redundancy", admin_set_redundancy), .needs = NEEDS(CONFIG_UPDATE), .timeout_s = 15,
@@ -201,12 +205,14 @@ const struct admin_route ADMIN_ROUTES[] = {
     {GET("/affected", admin_list_affected), .needs = NEEDS(INSPECT_DATA), .timeout_s = 15,
      TAKES({TEXT("bucket")}, {LIST("prefix")}, {WORD("state", "unavailable")},
            {NUMBER("limit", 1, ADMIN_AFFECTED_PAGE_MAX)}, {TEXT("marker")})},
-    {GET("/buckets/usage", admin_list_usage), .needs = NEEDS(DATA_USAGE_INFO), .timeout_s = 10,
+    {GET("/buckets/usage", admin_list_usage), TEAMS,
+     .needs = NEEDS(DATA_USAGE_INFO), .timeout_s = 10,
      TAKES({LIST("after")})},
-    {GET("/buckets/quota", admin_show_quota), .needs = NEEDS(GET_BUCKET_QUOTA), TAKES(BUCKET)},
-    {PRIMARY_POST("/buckets/quota", admin_set_quota), .needs = NEEDS(SET_BUCKET_QUOTA),
+    {GET("/buckets/quota", admin_show_quota), TEAMS,
+     .needs = NEEDS(GET_BUCKET_QUOTA), TAKES(BUCKET)},
+    {PRIMARY_POST("/buckets/quota", admin_set_quota), TEAMS, .needs = NEEDS(SET_BUCKET_QUOTA),
      TAKES(BUCKET, {LIMIT("bytes")}, {LIMIT("objects")})},
-    {GET("/buckets/class", admin_show_bucket_class), .needs = NEEDS(GET_BUCKET_CLASS),
+    {GET("/buckets/class", admin_show_bucket_class), TEAMS, .needs = NEEDS(GET_BUCKET_CLASS),
      .timeout_s = 10, TAKES(BUCKET)},
     {PRIMARY_POST("/buckets/class", admin_set_bucket_class), .needs = NEEDS(SET_BUCKET_CLASS),
      .timeout_s = 10, TAKES(BUCKET, {TEXT("class"), REQUIRED})},
@@ -217,25 +223,30 @@ const struct admin_route ADMIN_ROUTES[] = {
 
     {GET("/limits/all", admin_list_limits), .needs = NEEDS(GET_BUCKET_QUOTA) | NEEDS(LIST_USERS),
      .timeout_s = 20},
-    {GET("/limits", admin_show_limits), .timeout_s = 10,
+    {GET("/limits", admin_show_limits), TEAMS, .timeout_s = 10,
      TAKES({TEXT("bucket"), ALTERNATIVE, .needs = NEEDS(GET_BUCKET_QUOTA)},
-           {TEXT("user"), ALTERNATIVE, .needs = NEEDS(LIST_USERS)})},
-    {PRIMARY_POST("/limits", admin_set_limits), .needs = NEEDS(SET_BUCKET_QUOTA), .timeout_s = 20,
-     TAKES({TEXT("bucket"), ALTERNATIVE}, {TEXT("user"), ALTERNATIVE, .needs = NEEDS(CREATE_USER)},
+           {RECORD("user"), ALTERNATIVE, .needs = NEEDS(LIST_USERS)})},
+    {PRIMARY_POST("/limits", admin_set_limits), TEAMS,
+     .needs = NEEDS(SET_BUCKET_QUOTA), .timeout_s = 20,
+     TAKES({TEXT("bucket"), ALTERNATIVE},
+           {RECORD("user"), ALTERNATIVE, .needs = NEEDS(CREATE_USER)},
            {NUMBER("requests", 1, RATE_REQUESTS_MAX), OR("none"), REQUIRED},
            {NUMBER("bytes", RATE_BYTES_MIN, RATE_BYTES_MAX), OR("none"), REQUIRED})},
 
-    {GET("/snapshots", admin_list_snapshots), .needs = NEEDS(LIST_SNAPSHOTS), .timeout_s = 20,
+    {GET("/snapshots", admin_list_snapshots), TEAMS,
+     .needs = NEEDS(LIST_SNAPSHOTS), .timeout_s = 20,
      TAKES({TEXT("bucket")}, {LIST("after")})},
-    {GET("/snapshots/diff", admin_diff_snapshot), .needs = NEEDS(LIST_SNAPSHOTS), .timeout_s = 20,
+    {GET("/snapshots/diff", admin_diff_snapshot), TEAMS,
+     .needs = NEEDS(LIST_SNAPSHOTS), .timeout_s = 20,
      TAKES(BUCKET, NAME, {TEXT("other")}, {LIST("prefix")}, {LIST("after")})},
-    {POST("/snapshots/create", admin_create_snapshot), .needs = NEEDS(CREATE_SNAPSHOT),
+    {POST("/snapshots/create", admin_create_snapshot), TEAMS, .needs = NEEDS(CREATE_SNAPSHOT),
      .timeout_s = 15, TAKES(BUCKET, NAME, {TEXT("lock_until"), .needs = NEEDS(LOCK_SNAPSHOT)})},
     {POST("/snapshots/lock", admin_lock_snapshot), .needs = NEEDS(LOCK_SNAPSHOT), .timeout_s = 20,
      TAKES(BUCKET, NAME, {TEXT("lock_until"), REQUIRED})},
-    {POST("/snapshots/delete", admin_delete_snapshot), .needs = NEEDS(DELETE_SNAPSHOT),
+    {POST("/snapshots/delete", admin_delete_snapshot), TEAMS, .needs = NEEDS(DELETE_SNAPSHOT),
      .timeout_s = 20, TAKES(BUCKET, NAME)},
-    {PRIMARY_POST("/snapshots/restore", admin_restore_snapshot), .needs = NEEDS(RESTORE_SNAPSHOT),
+    {PRIMARY_POST("/snapshots/restore", admin_restore_snapshot), TEAMS,
+     .needs = NEEDS(RESTORE_SNAPSHOT),
      .timeout_s = 18, TAKES(BUCKET, NAME, {LIST("prefix")}, {SWITCH("dry_run")}, {TEXT("safety")},
            {TEXT("marker")})},
     /* A schedule deletes the snapshots that it no longer keeps. */
@@ -328,10 +339,29 @@ const struct admin_route ADMIN_ROUTES[] = {
     {PRIMARY_POST("/tenants/revoke", admin_revoke_tenant), .needs = NEEDS_ALL, .timeout_s = 20,
      TAKES({TEXT("id"), REQUIRED})},
 
-    {GET("/access", admin_list_access), .needs = NEEDS(LIST_USERS), .ignores_query = true,
+    {GET("/accounts", admin_list_accounts), TEAMS, .needs = NEEDS(DATA_USAGE_INFO), .timeout_s = 20,
+     TAKES({LIST("after")})},
+    {GET("/accounts/show", admin_show_account), TEAMS, .needs = NEEDS(DATA_USAGE_INFO),
+     .timeout_s = 20, TAKES(NAME)},
+    {PRIMARY_POST("/accounts/set", admin_set_account), .needs = NEEDS_ALL, .timeout_s = 55,
+     TAKES(NAME, {SWITCH("existing")}), .fields = ACCOUNT_SETTINGS},
+    {PRIMARY_POST("/accounts/remove", admin_remove_account), .needs = NEEDS_ALL, .timeout_s = 20,
+     TAKES(NAME)},
+    {GET("/bill", admin_show_bill), TEAMS, .needs = NEEDS(DATA_USAGE_INFO), .timeout_s = 55,
+     TAKES({TEXT("from")}, {TEXT("to")}, {TEXT("account")}, {TEXT("bucket")},
+           {WORD("by", "account", "bucket")}, {WORD("per", "period", "day")},
+           {WORD("format", "json", "csv")}, {LIST("after")})},
+    {GET("/review/bucket", admin_review_bucket), TEAMS, .timeout_s = 55,
+     .needs = NEEDS(LIST_USERS) | NEEDS(GET_POLICY), TAKES(BUCKET, {LIST("after")})},
+    {GET("/review/public", admin_review_public), TEAMS, .timeout_s = 55,
+     .needs = NEEDS(LIST_USERS) | NEEDS(GET_POLICY), TAKES({LIST("after")})},
+    {GET("/review/keys", admin_review_keys), TEAMS, .timeout_s = 55, .needs = NEEDS(LIST_USERS),
+     TAKES({NUMBER("days", 0, 3650)}, {LIST("after")})},
+
+    {GET("/access", admin_list_access), TEAMS, .needs = NEEDS(LIST_USERS), .ignores_query = true,
      TAKES({SWITCH("key-options")})},
-    {PRIMARY_POST("/access/user", admin_change_user), .needs = NEEDS(CREATE_USER),
-     TAKES(NAME, {SWITCH("existing")}, POLICIES,
+    {PRIMARY_POST("/access/user", admin_change_user), TEAMS, .needs = NEEDS(CREATE_USER),
+     TAKES(RECORD_NAME, {SWITCH("existing")}, POLICIES,
            {LIST("groups"), .needs = NEEDS(ADD_USER_TO_GROUP) | NEEDS(REMOVE_USER_FROM_GROUP)},
            {LIST("join"), .needs = NEEDS(ADD_USER_TO_GROUP)},
            {LIST("leave"), .needs = NEEDS(REMOVE_USER_FROM_GROUP)},
@@ -339,26 +369,29 @@ const struct admin_route ADMIN_ROUTES[] = {
            {LIST("subjects"), .needs = NEEDS(CREATE_KEY)},
            {SWITCH("disabled"), .needs = NEEDS(DISABLE_USER),
             .needs_if_false = NEEDS(ENABLE_USER)})},
-    {PRIMARY_POST("/access/group", admin_set_group), .needs = NEEDS(ADD_USER_TO_GROUP),
-     TAKES(NAME, {SWITCH("existing")}, POLICIES, IDENTITIES,
+    {PRIMARY_POST("/access/group", admin_set_group), TEAMS, .needs = NEEDS(ADD_USER_TO_GROUP),
+     TAKES(RECORD_NAME, {SWITCH("existing")}, POLICIES, IDENTITIES,
            {SWITCH("disabled"), .needs = NEEDS(ATTACH_POLICY),
             .needs_if_false = NEEDS(ATTACH_POLICY)})},
-    {GET("/access/policy", admin_show_policy), .needs = NEEDS(GET_POLICY), TAKES(NAME)},
-    {PRIMARY_POST("/access/policy", admin_set_policy), .needs = NEEDS(CREATE_POLICY), TAKES(NAME),
+    {GET("/access/policy", admin_show_policy), TEAMS,
+     .needs = NEEDS(GET_POLICY), TAKES(RECORD_NAME)},
+    {PRIMARY_POST("/access/policy", admin_set_policy), TEAMS,
+     .needs = NEEDS(CREATE_POLICY), TAKES(RECORD_NAME),
      .takes_document = true},
     {PRIMARY_POST("/access/dialect", admin_set_dialect), .needs = NEEDS_ALL,
      TAKES({WORD("dialect", "aws", "minio"), REQUIRED})},
     /* These are for the keys of other users; admin_rights.c decides about the caller's own. */
-    {PRIMARY_POST("/access/key", admin_make_key), .needs = NEEDS(CREATE_KEY) | NEEDS(CREATE_USER),
-     TAKES({TEXT("user"), REQUIRED}, {SWITCH("existing")}, {TEXT("ldap-username")}),
+    {PRIMARY_POST("/access/key", admin_make_key), TEAMS,
+     .needs = NEEDS(CREATE_KEY) | NEEDS(CREATE_USER),
+     TAKES({RECORD("user"), REQUIRED}, {SWITCH("existing")}, {TEXT("ldap-username")}),
      FIELDS("access_key", "secret_key", "user", "policy", "expires", "disabled", "name",
             "description", "service_account", "maker", "public_key")},
-    {GET("/access/keys", admin_list_keys), .needs = NEEDS(LIST_USERS),
-     TAKES({TEXT("user"), ALTERNATIVE}, {LIST("after"), ALTERNATIVE})},
-    {PRIMARY_POST("/access/remove", admin_remove_access),
-     TAKES({TEXT("user"), ALTERNATIVE, .needs = NEEDS(DELETE_USER)},
-           {TEXT("group"), ALTERNATIVE, .needs = NEEDS(REMOVE_USER_FROM_GROUP)},
-           {TEXT("policy"), ALTERNATIVE, .needs = NEEDS(DELETE_POLICY)},
+    {GET("/access/keys", admin_list_keys), TEAMS, .needs = NEEDS(LIST_USERS),
+     TAKES({RECORD("user"), ALTERNATIVE}, {LIST("after"), ALTERNATIVE})},
+    {PRIMARY_POST("/access/remove", admin_remove_access), TEAMS,
+     TAKES({RECORD("user"), ALTERNATIVE, .needs = NEEDS(DELETE_USER)},
+           {RECORD("group"), ALTERNATIVE, .needs = NEEDS(REMOVE_USER_FROM_GROUP)},
+           {RECORD("policy"), ALTERNATIVE, .needs = NEEDS(DELETE_POLICY)},
            {TEXT("key"), ALTERNATIVE, .needs = NEEDS(REMOVE_KEY) | NEEDS(CREATE_USER)})},
     {POST("/access/revoke", admin_revoke_session), .needs = NEEDS(DISABLE_USER), .timeout_s = 15,
      TAKES({TEXT("session"), REQUIRED})},
@@ -448,12 +481,12 @@ void admin_routes_print(FILE *out)
     json_auto_t *list = json_array();
     for (const struct admin_route *row = ADMIN_ROUTES; row->path != NULL; row++)
         (void)json_array_append_new(
-            list,
-            json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:b, s:b}", "method", row->method,
-                      "path", row->path, "access", access[row->access], "needs",
-                      describe_needs(row->needs), "parameters",
-                      describe_parameters(row->parameters), "fields", describe_words(row->fields),
-                      "takes_document", row->takes_document, "ignores_query", row->ignores_query,
-                      "serves_while_starting", row->serves_while_starting));
+            list, json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:b, s:b, s:b}", "method",
+                            row->method, "path", row->path, "access", access[row->access], "needs",
+                            describe_needs(row->needs), "parameters",
+                            describe_parameters(row->parameters), "fields",
+                            describe_words(row->fields), "takes_document", row->takes_document,
+                            "ignores_query", row->ignores_query, "serves_while_starting",
+                            row->serves_while_starting, "for_teams", row->for_teams));
     (void)json_dumpf(list, out, JSON_INDENT(1)); /* the reader rejects truncated JSON */
 }

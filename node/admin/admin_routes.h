@@ -35,6 +35,7 @@ struct admin_parameter {
     uint64_t min, max;
     uint64_t needs;          /* further actions, unless it is a switch that is false */
     uint64_t needs_if_false; /* the same for a switch that is false */
+    bool names_record;       /* a user, group or policy; see admin_scope.h */
 };
 
 enum route_access {
@@ -59,6 +60,7 @@ struct admin_route {
     bool takes_document;       /* a body that the handler validates as a whole */
     bool ignores_query;        /* for reads only: scrapers and probes add their own parameters */
     bool serves_while_starting;
+    bool for_teams;     /* see admin_scope.h */
     bool needs_primary; /* it changes what a standby site copies */
     uint32_t timeout_s; /* of the handler; 0: it sets its own deadlines */
 };

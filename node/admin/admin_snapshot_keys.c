@@ -186,7 +186,10 @@ static enum err continue_restore(struct io *io, struct restore *restore)
     AUTO_VALUE(bytes) block = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     TRY(snapshot_config_find(io, restore->meta, restore->bucket.id, BUCKET_CONFIG_PUBLIC_ACCESS,
                              &block));
-    restore->blocks_public_acls = bucket_setting_blocks_public_acls(bytes_slice(&block));
+    uint8_t of_account = 0;
+    TRY(account_find_public_access(io, restore->meta, &restore->bucket, &of_account));
+    restore->blocks_public_acls =
+        bucket_setting_blocks_public_acls(bytes_slice(&block), of_account);
     return restore_step(io, restore);
 }
 
@@ -264,9 +267,13 @@ struct admin_result admin_restore_snapshot(struct io *io, const struct admin_cal
             "to continue it, specify the safety and the marker of the last response, and "
             "no dry run");
     bool is_dry_run = admin_query_switch(request.query, "dry_run");
+    struct budget_claim claim = {0}; /* for the safety snapshot */
+    if (restore.safety[0] == '\0' && !snapshot_request_claim(&request, &claim))
+        return request.result;
     enum err err = is_dry_run                  ? restore_check(io, &restore)
                    : restore.safety[0] == '\0' ? restore_begin(io, &restore)
                                                : continue_restore(io, &restore);
+    budget_release(io, request.meta, &claim, err);
     log_changes(&notes);
     if (err != OK)
         refuse_restore(&request, &restore, err);

@@ -151,12 +151,33 @@ static void respond_page(struct io *io, struct snapshot_request *request)
     respond(request, err, buckets, next);
 }
 
+static void respond_team_page(struct io *io, struct snapshot_request *request)
+{
+    json_auto_t *list = json_array();
+    AUTO_VALUE(bytes) terms = {0};
+    AUTO_VALUE(bucket_iterator)
+    buckets = account_bucket_candidates(request->meta, request->scope, &terms);
+    uint64_t until_ns = io_now_ns(io) + PAGE_MS * IO_NS_PER_MS;
+    const char *next = NULL;
+    enum err err = OK;
+    buckets.after =
+        slice_first(admin_query_text(request->query, "after"), META_BUCKET_NAME_BYTES_MAX);
+    while (err == OK && next == NULL && bucket_iterator_next(io, &buckets)) {
+        if (!budget_counts(request->scope, buckets.bucket))
+            continue;
+        err = add_bucket(io, request->meta, buckets.bucket, true, list);
+        if (json_array_size(list) == PAGE_BUCKETS || io_now_ns(io) >= until_ns)
+            next = buckets.bucket->name;
+    }
+    respond(request, err != OK ? err : buckets.err, list, next);
+}
+
 struct admin_result admin_list_snapshots(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
     request = snapshot_request_of(io, call, "list the snapshots");
     if (admin_query_text(request.query, "bucket").data == NULL)
-        respond_page(io, &request);
+        (account_is_team(request.scope) ? respond_team_page : respond_page)(io, &request);
     else if (admin_query_text(request.query, "after").data != NULL)
         request.result = admin_failure(400, request.action, "specify either bucket or after");
     else if (snapshot_request_open(&request))

@@ -1,6 +1,8 @@
 /* What the routes of snapshots share; see admin_snapshots.h. */
 #include "admin_snapshots.h"
 
+#include "admin_scope.h"
+#include "admin_usage.h"
 #include "meta/lost_found_bucket.h"
 
 struct snapshot_request snapshot_request_of(struct io *io, const struct admin_call *call,
@@ -10,6 +12,7 @@ struct snapshot_request snapshot_request_of(struct io *io, const struct admin_ca
                                      .exchange = call->exchange,
                                      .meta = call->meta,
                                      .action = action,
+                                     .scope = admin_account(call),
                                      .query = call->query};
 }
 
@@ -57,6 +60,18 @@ bool snapshot_request_open(struct snapshot_request *request)
     /* A snapshot would keep `recovery discard` from deleting it. */
     return !bucket_is_lost_found(&request->bucket) ||
            SNAPSHOT_REFUSE(request, 409, "the lost-and-found bucket has no snapshots");
+}
+
+bool snapshot_request_claim(struct snapshot_request *request, struct budget_claim *out_claim)
+{
+    *out_claim =
+        (struct budget_claim){BUDGET_SNAPSHOT, *request->scope, .bucket = request->bucket.name};
+    enum err err = budget_claim(request->io, request->meta, out_claim);
+    if (err != OK)
+        request->result = err == ERR_QUOTA
+                              ? admin_refuse_budget(request->action, out_claim->missing_bytes)
+                              : admin_failure_of(request->action, err);
+    return err == OK;
 }
 
 const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *request,

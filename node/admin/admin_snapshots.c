@@ -67,9 +67,13 @@ struct admin_result admin_create_snapshot(struct io *io, const struct admin_call
             "its name must have 1 to %d lower-case letters, digits and inner hyphens",
             SNAPSHOT_NAME_BYTES_MAX);
     memcpy(snapshot.name, name.data, name.bytes);
-    if (read_lock(&request, &snapshot.locked_until_ms) && snapshot_request_open(&request) &&
-        snapshot_request_check(&request,
-                               meta_snapshot_create(io, request.meta, &request.bucket, &snapshot)))
+    struct budget_claim claim;
+    if (!read_lock(&request, &snapshot.locked_until_ms) || !snapshot_request_open(&request) ||
+        !snapshot_request_claim(&request, &claim))
+        return request.result;
+    enum err err = meta_snapshot_create(io, request.meta, &request.bucket, &snapshot);
+    budget_release(io, request.meta, &claim, err);
+    if (snapshot_request_check(&request, err))
         respond_snapshot(&request, &snapshot);
     return request.result;
 }

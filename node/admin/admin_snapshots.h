@@ -1,6 +1,7 @@
 /* The routes of snapshots (docs/reference/snapshots.md). */
 #pragma once
 #include "admin_call.h"
+#include "gateway/budget.h"
 #include "meta/bucket_snapshots.h"
 
 /* --- admin_snapshots.c --- */
@@ -17,7 +18,8 @@ struct snapshot_request {
     struct meta_client *meta;
     const char *action; /* for messages */
     const struct admin_query *query;
-    struct admin_result result; /* the handler returns it */
+    const struct account_id *scope; /* admin_account */
+    struct admin_result result;     /* the handler returns it */
     struct bucket bucket;
     struct snapshot_list *list;
 };
@@ -26,6 +28,8 @@ struct snapshot_request snapshot_request_of(struct io *io, const struct admin_ca
 void snapshot_request_deinit(struct snapshot_request *request);
 /* Find the bucket of the parameter `bucket`, and its list. */
 bool snapshot_request_open(struct snapshot_request *request);
+/* Before a new snapshot: a team needs room for it in its quota. Release the claim afterwards. */
+bool snapshot_request_claim(struct snapshot_request *request, struct budget_claim *out_claim);
 /* The complete snapshot that this parameter names. */
 const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *request,
                                                     const char *parameter);

@@ -3,11 +3,16 @@
 
 #include "abandoned_uploads.h"
 #include "admin_json.h"
+#include "admin_scope.h"
 #include "admin_snapshots.h"
 #include "base/mem.h"
+#include "gateway/budget.h"
 #include "meta/quota.h"
 
+#include <inttypes.h>
+
 #define METADATA_TIMEOUT_NS (10 * IO_NS_PER_S)
+enum { TEAM_PAGE_BUCKETS = 100 };
 
 /* --- responses --- */
 
@@ -89,7 +94,42 @@ static struct admin_result refuse_failed(const char *action, enum err err)
     return admin_failure_of(action, err);
 }
 
+struct admin_result admin_refuse_budget(const char *action, uint64_t missing_bytes)
+{
+    if (missing_bytes == 0)
+        return admin_failure(409, action, "the account has a quota, so each bucket needs one");
+    return admin_failure(409, action,
+                         "it exceeds the account's quota by %" PRIu64
+                         " bytes; lower the quota of a bucket, or delete objects or snapshots",
+                         missing_bytes);
+}
+
 /* --- routes --- */
+
+static enum err add_team_page(struct io *io, const struct admin_call *call, struct slice after,
+                              json_t *list, json_t **out_next)
+{
+    AUTO_VALUE(bytes) terms = {0};
+    AUTO_VALUE(bucket_iterator)
+    buckets = account_bucket_candidates(call->meta, admin_account(call), &terms);
+    struct upload_search search = upload_search_begin(io);
+    buckets.after = after;
+    while (*out_next == NULL && bucket_iterator_next(io, &buckets)) {
+        struct bucket_report report;
+        enum err err = budget_counts(admin_account(call), buckets.bucket)
+                           ? meta_bucket_usage_find(io, call->meta, buckets.bucket, &report)
+                           : ERR_NOT_FOUND;
+        if (err == ERR_NOT_FOUND)
+            continue;
+        TRY(err);
+        struct snapshot_space space = admin_snapshot_space_of(io, call->meta, buckets.bucket->id);
+        (void)json_array_append_new(
+            list, describe(&report, &space, upload_search_run(io, &search, call->meta, &report)));
+        if (json_array_size(list) == TEAM_PAGE_BUCKETS)
+            *out_next = admin_json_text(report.name);
+    }
+    return buckets.err;
+}
 
 struct admin_result admin_list_usage(struct io *io, const struct admin_call *call)
 {
@@ -97,6 +137,13 @@ struct admin_result admin_list_usage(struct io *io, const struct admin_call *cal
     struct slice after = admin_query_text(call->query, "after");
     if (after.bytes > META_BUCKET_NAME_BYTES_MAX)
         return admin_failure(400, action, "?after= is too long for the name of a bucket");
+    if (account_is_team(admin_account(call))) {
+        json_auto_t *list = json_array();
+        json_auto_t *next = NULL;
+        enum err err = add_team_page(io, call, after, list, &next);
+        return err == OK ? admin_ok(json_pack("{s:O, s:O?}", "buckets", list, "next", next))
+                         : refuse_failed(action, err);
+    }
     AUTO(bucket_report_page) page = NULL;
     enum err err = meta_bucket_usage_list(io, call->meta, after, &page);
     if (err != OK)
@@ -117,13 +164,13 @@ struct admin_result admin_list_usage(struct io *io, const struct admin_call *cal
 /* Apply `change`, unless it is NULL, and read the result. */
 static enum err access_bucket(struct io *io, struct meta_client *meta, struct slice name,
                               struct quota_change *change, struct bucket_report *out_report,
-                              struct snapshot_space *out_space)
+                              struct snapshot_space *out_space, uint64_t *out_missing_bytes)
 {
     struct bucket bucket;
     TRY(meta_bucket_find(io, meta, name, &bucket));
     if (change != NULL) {
         change->bucket_id = bucket.id;
-        TRY(meta_quota_put(io, meta, change));
+        TRY(budget_set_quota(io, meta, &bucket, change, out_missing_bytes));
     }
     TRY(meta_bucket_usage_find(io, meta, &bucket, out_report));
     *out_space = admin_snapshot_space_of(io, meta, bucket.id);
@@ -136,14 +183,18 @@ static struct admin_result respond_bucket(struct io *io, struct node *node, stru
     const char *action = change != NULL ? "set the quota" : "show the usage";
     struct bucket_report report;
     struct snapshot_space space;
+    uint64_t missing_bytes = 0;
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
-    enum err err = access_bucket(io, node_meta_client(node), name, change, &report, &space);
+    enum err err =
+        access_bucket(io, node_meta_client(node), name, change, &report, &space, &missing_bytes);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
     if (err == OK) {
         struct upload_search search = upload_search_begin(io);
         return admin_ok(describe(&report, &space,
                                  upload_search_run(io, &search, node_meta_client(node), &report)));
     }
+    if (err == ERR_QUOTA)
+        return admin_refuse_budget(action, missing_bytes);
     if (change != NULL && err == ERR_PRECONDITION)
         return admin_failure(
             409, action,

@@ -14,3 +14,5 @@ struct admin_result admin_usage_of(struct io *io, struct node *node, struct slic
 /* The metrics of the first META_BUCKET_USAGE_LIST_MAX buckets. They have a route of their own
  * because /metrics needs neither credentials nor a quorum, and must not reveal bucket names. */
 admin_route_fn admin_show_bucket_metrics;
+/* The response to ERR_QUOTA of gateway/budget.h. */
+struct admin_result admin_refuse_budget(const char *action, uint64_t missing_bytes);

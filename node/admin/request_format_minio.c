@@ -220,7 +220,7 @@ static void add_response_headers(json_t *headers, const struct gateway_request *
     }
     /* The transport adds these. */
     (void)json_object_set_new(headers, "X-Amz-Request-Id", /* only memory can fail */
-                              json_sprintf("%016" PRIX64, request->id));
+                              json_sprintf("%016" PRIx64, request->id));
     if (response->content_bytes != EXCHANGE_LENGTH_UNKNOWN && response->status != 304)
         (void)json_object_set_new(headers, "Content-Length",
                                   json_sprintf("%" PRIu64, response->content_bytes));
@@ -361,7 +361,7 @@ void request_format_minio(struct bytes *out, const struct request_part *part)
         json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "version", "1", "time",
                   request_time_text(part->began_ms + request->ns / IO_NS_PER_MS).text, "event",
                   is_expiry ? "ilm:expiry" : "", "trigger", is_expiry ? "ilm:expiry" : "incoming",
-                  "api", describe_api(part), "requestID", json_sprintf("%016" PRIX64, request->id));
+                  "api", describe_api(part), "requestID", json_sprintf("%016" PRIx64, request->id));
     describe_caller(entry, request);
     describe_target(entry, request);
     set_unless_empty(entry, "requestClaims", describe_claims(request));

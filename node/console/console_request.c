@@ -141,3 +141,16 @@ bool console_require(struct io *io, const struct console_request *request,
     return decision.allowed ||
            console_refuse(io, request, 403, "access denied: this requires %s", question->action);
 }
+
+bool console_confine(struct io *io, const struct console_request *request, struct slice bucket)
+{
+    const struct account_id *team = principal_account(request->principal);
+    struct bucket found = {0};
+    if (!account_is_team(team) || bucket.bytes == 0)
+        return true;
+    enum err err = meta_bucket_find(io, node_meta_client(request->node), bucket, &found);
+    if (err != OK && err != ERR_NOT_FOUND)
+        return console_refuse_unavailable(io, request);
+    return account_owns(team, &found) ||
+           console_refuse(io, request, 404, "no such bucket in your account");
+}

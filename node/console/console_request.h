@@ -156,3 +156,7 @@ console_route_fn console_login_ldap;
 /* --- oidc_login.c --- */
 
 console_route_fn console_start_oidc, console_finish_oidc;
+
+/* Before an admin action is applied to a bucket, whose name can be empty: a team has those only for
+ * its own. Otherwise it has responded. */
+bool console_confine(struct io *io, const struct console_request *request, struct slice bucket);

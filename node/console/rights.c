@@ -197,8 +197,14 @@ void console_explain(struct io *io, struct console_request *request)
     const char *user = NULL;
     if (!read_question(io, request, request->body, &asked.question, &user))
         return;
-    if (user != NULL && (user[0] == '\0' || strcmp(user, principal_user(request->principal)) != 0))
-        asked.user = slice_of_text(user);
+    bool is_anonymous =
+        user == NULL || user[0] == '\0' || strcmp(user, REQUEST_USER_ANONYMOUS) == 0;
+    AUTO_STRING stored =
+        account_qualify(principal_account(request->principal), slice_of_text(user));
+    if (user != NULL && (is_anonymous || strcmp(stored, principal_user(request->principal)) != 0))
+        asked.user = slice_of_text(is_anonymous ? user : stored);
+    if (asked.user.data != NULL && !console_confine(io, request, asked.question.bucket))
+        return;
     if (asked.user.data == NULL || (require_admin(io, request, ADMIN_LIST_USERS) &&
                                     require_admin(io, request, ADMIN_GET_POLICY)))
         admin_respond(io, request->exchange, admin_explain_request(io, &asked));

@@ -12,6 +12,9 @@ static bool resolve(struct io *io, const struct console_request *request, struct
                        ? meta_snapshot_resolve(io, node_meta_client(request->node), alias,
                                                out_bucket, out_snapshot)
                        : ERR_NOT_FOUND;
+    /* A team must not learn the names of another's snapshots. */
+    if (err == ERR_NOT_FOUND && account_is_team(principal_account(request->principal)))
+        return console_refuse(io, request, 403, "access denied: this requires " S3_READ_SNAPSHOT);
     if (err == ERR_NOT_FOUND)
         (void)console_refuse(io, request, 404, "cannot open the snapshot: no such snapshot");
     else if (err != OK)

@@ -23,6 +23,8 @@ void console_show_usage(struct io *io, struct console_request *request)
         AUTO_VALUE(access_decision) decision = {0};
         if (!console_decide(io, request, request->principal, &questions[i], &decision))
             return;
+        if (decision.allowed && i > 0 && !console_confine(io, request, bucket))
+            return;
         if (decision.allowed) {
             admin_respond(io, request->exchange, admin_usage_of(io, request->node, bucket));
             return;

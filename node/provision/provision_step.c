@@ -135,9 +135,9 @@ static enum err prepare_policy(struct step_run *run, struct slice bucket,
     AUTO_VALUE(s3_failure) failure = {0};
     AUTO(s3_policy) policy = NULL;
     struct policy_rules rules = {0};
-    TRY(policy_rules_find(run->io, run->meta, &rules));
+    TRY(policy_rules_find(run->io, run->meta, false, &rules));
     enum s3_error error =
-        s3_policy_new_as(rules.form, bytes_slice(&run->step->value), bucket, &failure, &policy);
+        policy_prepare(rules, bytes_slice(&run->step->value), bucket, &failure, &policy);
     if (error != S3_OK)
         return conflict(run, slice_to_text(s3_failure_message(&failure, error)));
     *out_policy = TAKE(policy);

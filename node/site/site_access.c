@@ -210,6 +210,8 @@ static bool lacks_revocations(const struct site_run *run, const struct site_item
     return !revocation_record_covers(bytes_slice(&wanted), bytes_slice(&own), io_wall_ms(run->io));
 }
 
+const struct site_section SITE_ACCOUNTS = {"account",    ACCESS_ACCOUNT, read_records,
+                                           apply_record, .grants = true, .restricts = true};
 const struct site_section SITE_POLICIES = {"policy", ACCESS_POLICY, read_records, apply_record,
                                            .grants = true};
 /* Its policies may deny what a member's own allow. */

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/sha256.h"
+#include "gateway/account.h"
 #include "meta/bucket_create.h"
 
 #include <stdio.h>
@@ -11,8 +12,8 @@ enum { REPLACED_TEXT_BYTES_MAX = 200 };
 
 /* What an item refers to comes before it. */
 static const struct site_section *const SECTIONS[] = {
-    &SITE_CLASSES, &SITE_KMS_KEYS,    &SITE_POLICIES, &SITE_GROUPS,  &SITE_USERS,
-    &SITE_KEYS,    &SITE_REVOCATIONS, &SITE_TARGETS,  &SITE_BUCKETS, &SITE_TENANCY};
+    &SITE_CLASSES, &SITE_KMS_KEYS,    &SITE_ACCOUNTS, &SITE_POLICIES, &SITE_GROUPS, &SITE_USERS,
+    &SITE_KEYS,    &SITE_REVOCATIONS, &SITE_TARGETS,  &SITE_BUCKETS,  &SITE_TENANCY};
 enum { SECTION_COUNT = sizeof SECTIONS / sizeof SECTIONS[0] };
 
 /* --- pages --- */
@@ -286,6 +287,11 @@ static enum err copy_page(struct site_copy *copy, const struct site_section *sec
 static enum err copy_section(struct site_copy *copy, const struct site_section *section)
 {
     char after[META_ACCESS_NAME_BYTES_MAX + 1] = "";
+    bool is_known = section != &SITE_ACCOUNTS;
+    if (!is_known)
+        TRY(accounts_are_available(copy->run->io, copy->run->meta, &is_known));
+    if (!is_known)
+        return OK;
     do
         TRY(copy_page(copy, section, after));
     while (after[0] != '\0');

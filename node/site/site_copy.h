@@ -65,7 +65,7 @@ struct site_section {
 };
 
 extern const struct site_section SITE_CLASSES, SITE_KMS_KEYS, SITE_TARGETS; /* site_services.c */
-extern const struct site_section SITE_POLICIES, SITE_GROUPS, SITE_USERS, SITE_KEYS,
+extern const struct site_section SITE_ACCOUNTS, SITE_POLICIES, SITE_GROUPS, SITE_USERS, SITE_KEYS,
     SITE_REVOCATIONS, SITE_TENANCY, SITE_HISTORIES; /* site_access.c */
 extern const struct site_section SITE_BUCKETS;      /* site_buckets.c */
 

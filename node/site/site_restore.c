@@ -3,6 +3,7 @@
 #include "site_points.h"
 
 #include "base/log.h"
+#include "gateway/account.h"
 #include "gateway/bucket_setting.h"
 #include "runtime/fan_out.h"
 #include "s3/acl.h"
@@ -187,7 +188,9 @@ static enum err restore_page(struct site_run *run, struct restore_cursor *cursor
     TRY(meta_preserved_list(io, batch.meta, &query, &page));
     batch.page = page;
     batch.end_ms = run->cuts.copies_end_ms;
-    batch.blocks_public_acls = bucket_setting_blocks_public_acls(bytes_slice(&block));
+    uint8_t of_account = 0;
+    TRY(account_find_public_access(io, batch.meta, &cursor->bucket, &of_account));
+    batch.blocks_public_acls = bucket_setting_blocks_public_acls(bytes_slice(&block), of_account);
     TRY(fan_out(io, page->count, KEYS_AT_ONCE, restore_key, &batch));
     TRY(batch.err);
     cursor->is_in_bucket = page->truncated;

@@ -2,6 +2,7 @@
 #include "site_return.h"
 
 #include "base/log.h"
+#include "gateway/account.h"
 #include "gateway/bucket_setting.h"
 #include "s3/date.h"
 #include "site_copy.h"
@@ -338,7 +339,9 @@ static enum err undo(struct io *io, struct site_run *run, const struct bucket *b
         return OK;
     TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_PUBLIC_ACCESS, &block));
     TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_OBJECT_LOCK, &lock));
-    request.drops_acls = bucket_setting_blocks_public_acls(bytes_slice(&block));
+    uint8_t of_account = 0;
+    TRY(account_find_public_access(io, meta, bucket, &of_account));
+    request.drops_acls = bucket_setting_blocks_public_acls(bytes_slice(&block), of_account);
     TRY(meta_undo_run(io, meta, &request));
     request.action = UNDO_COVER;
     return lock.bytes > 0 && !request.keeps_writes && !request.cancels

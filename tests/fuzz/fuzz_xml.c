@@ -169,6 +169,7 @@ static void print_body(struct bytes *out, const struct body *body)
     case BODY_ACCESS_CONTROL_POLICY:
         return print_policy(out, &body->access_control_policy);
     case BODY_TAGGING:
+    case BODY_TAG_RESOURCE:
         return print_tags(out, &body->tagging);
     case BODY_CORS:
         return print_cors(out, &body->cors);

@@ -16,7 +16,7 @@ void bucket_draft_init(struct bucket_draft *draft, const struct gateway *gateway
                        struct slice key);
 
 /* Create the bucket with all of its settings, which must agree with each other, or not at all.
- * ERR_EXISTS: *out_bucket has the name. */
+ * ERR_EXISTS: *out_bucket has the name. For a team, also the errors of budget_claim. */
 enum err bucket_create(struct io *io, struct meta_client *meta, const struct new_bucket *bucket,
                        struct bucket *out_bucket);
 

@@ -49,5 +49,5 @@ enum s3_error bucket_setting_encode_notification(const struct bucket *bucket, st
                                                  const struct event_target_list *targets,
                                                  struct s3_failure *failure, struct bytes *out);
 
-/* Whether a stored public access block forbids public ACLs. */
-bool bucket_setting_blocks_public_acls(struct slice public_access_block);
+/* Whether a stored public access block, or the bits of the account's, forbid public ACLs. */
+bool bucket_setting_blocks_public_acls(struct slice public_access_block, uint8_t of_account);

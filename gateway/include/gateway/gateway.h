@@ -49,6 +49,7 @@ struct gateway_request {
     struct object_changes changes;     /* in `bucket`, if gateway_options.lists_changes */
     const char *caller;                /* of an administrator, as in node/audit.h; else NULL */
     struct slice target;               /* likewise, without secrets */
+    struct slice change;               /* of access through IAM, to be audited like such a target */
     bool bucket_exists;                /* false also if it was not looked up */
     unsigned status;
     const char *error; /* S3's code; NULL: answered as asked */

@@ -6,7 +6,7 @@
  *
  * The policy acts like a session policy: the key has the rights that both it and the user have.
  * The last three exist from feature level 11 on; see gateway/delegation.h, key_lineage.h and
- * public_key.h. */
+ * public_key.h. From level 15, the server adds "self_named": true if its user chose the name. */
 #pragma once
 #include "gateway/policy_submit.h"
 
@@ -17,8 +17,10 @@ struct cache;
 /* The options that authentication enforces. Zero: none. */
 struct key_limits {
     bool disabled;
-    bool has_ended;           /* it is disabled because a maker is gone */
-    bool is_waiting;          /* it is too new for this site (former_access.h) */
+    bool has_ended;  /* it is disabled because a maker is gone */
+    bool is_waiting; /* it is too new for this site (former_access.h) */
+    /* Its user has chosen the name, so a policy that names it was perhaps meant for another. */
+    bool is_self_named;
     uint64_t expires_ms;      /* 0: never */
     struct s3_policy *policy; /* a reference, or NULL */
     bool depends_on_clock;    /* a maker can end without a change of its record */

@@ -7,9 +7,13 @@
  * From level 15, a new user also gets an "incarnation", which ACLs store with its name. Unlike the
  * id, it is the same for all sign-ins of an external user.
  * Users can also have "limits": {"requests": NUMBER, "bytes": NUMBER}, each of them optional.
- * Groups can also have "identities": [PATTERN...] (gateway/external_identity.h). */
+ * Groups can also have "identities": [PATTERN...] (gateway/external_identity.h).
+ * The IAM API adds "inline": {NAME: POLICY}, "path", "created" in milliseconds, and "tags": {KEY:
+ * VALUE}. A role is a user with "trust": POLICY, and can have "session_seconds" and "description".
+ * For the names of a team's records, see gateway/account.h. */
 #pragma once
 #include "base/own.h"
+#include "gateway/account.h"
 #include "meta/client.h"
 #include "s3/policy.h"
 
@@ -20,6 +24,8 @@ enum { PERMISSIONS_NAME_BYTES_MAX = 64 };
 
 /* Whether a user can have this name: letters, digits and . _ @ + = - */
 bool permissions_name_is_valid(struct slice name);
+/* The same, or ACCOUNT/NAME. */
+bool permissions_user_name_is_valid(struct slice name);
 /* Whether a policy or a group can. Other names than those of users need feature level 12. */
 bool permissions_policy_name_is_valid(struct slice name);
 #define PERMISSIONS_POLICY_NAME_RULE "1 to 128 bytes of text without commas or outer spaces"
@@ -44,8 +50,16 @@ bool permissions_depend_on_clock(const struct permissions *permissions);
 /* Append the stored form of the policy, be it built in or a template. ERR_NOT_FOUND. */
 enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct slice name,
                                  struct bytes *out_text);
-/* Whether the policy exists; a template is stored so that it does. ERR_NOT_FOUND: it does not. */
-enum err permissions_provide_policy(struct io *io, struct meta_client *meta, struct slice name);
+/* Whether the account has the policy; a template is stored so that the default one does.
+ * ERR_NOT_FOUND: it does not. */
+enum err permissions_provide_policy(struct io *io, struct meta_client *meta,
+                                    const struct account_id *account, struct slice name);
+
+const struct account_id *permissions_account(const struct permissions *permissions);
+/* The path in its ARN, from a slash to a slash. */
+const char *permissions_path(const struct permissions *permissions);
+/* An object, or NULL. */
+const struct json_t *permissions_tags(const struct permissions *permissions);
 
 /* The id of the user. Credentials that carry another id belong to a removed user. */
 uint64_t permissions_user_id(const struct permissions *permissions);
@@ -87,6 +101,14 @@ bool permissions_policy_at(const struct permissions *permissions, uint32_t index
 /* The document of a policy that every cluster has: readonly, readwrite, writeonly; else data
  * NULL. */
 struct slice permissions_built_in(struct slice name);
+
+/* The names of the built-in policies that stand for Amazon's, followed by NULL. */
+extern const char *const PERMISSIONS_MANAGED[];
+#define MANAGED_POLICY_PREFIX "aws:"
+/* The stored form of one; data is NULL if there is none of that name. */
+struct slice permissions_managed(struct slice name);
+/* Whether it is one of either kind. */
+bool permissions_is_built_in(struct slice name);
 
 /* The names of the templates, followed by NULL. A template is a policy that MinIO has built in and
  * that is stored as an ordinary policy when it is first attached. It is not built in here, because

@@ -2,6 +2,7 @@
  * admin API and the console. They use the same code as S3 requests, so revocation and policies work
  * alike everywhere. A principal belongs to one request, on one reactor. */
 #pragma once
+#include "gateway/account.h"
 #include "gateway/gateway.h"
 #include "s3/session.h"
 #include "s3/signer.h"
@@ -60,7 +61,9 @@ DEFINE_AUTO(principal, principal_free)
 bool principal_is_root(const struct principal *principal);
 /* Whether a policy of its session or key, or the key's expiry, gives it less than its user has. */
 bool principal_is_limited(const struct principal *principal);
-/* The user's name; empty for root and for anonymous clients. */
+/* The default account also for NULL. */
+const struct account_id *principal_account(const struct principal *principal);
+/* The user's name as it is stored; empty for root and for anonymous clients. */
 const char *principal_user(const struct principal *principal);
 /* The user id that its credentials carry (gateway/permissions.h). */
 uint64_t principal_user_id(const struct principal *principal);

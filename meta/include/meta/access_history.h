@@ -62,7 +62,8 @@ struct access_history {
 };
 void access_history_deinit(struct access_history *history);
 
-/* "access key", "bucket", "group", "policy", "setting" or "user". */
+/* "access key", "bucket", "group", "policy", "setting", "team account" or "user". Their first
+ * letters differ. */
 const char *access_kind_name(enum access_kind kind);
 /* The name of the record that has the history. They sort by access_kind_name. */
 struct history_name {

@@ -10,7 +10,8 @@ enum { SELECTION_BYTES_MAX = 16 << 10 };
 /* The numbers are sent to other hosts. */
 enum selection_term {
     /* A bucket's policy or a user's record has this as a JSON string, or between the slashes of
-     * one; `*` counts only as a whole string. Or a key belongs to the user of this name. */
+     * one; `*` counts only as a whole string. Or a key belongs to the user of this name. Or a
+     * bucket has this owner, which has a slash. */
     SELECT_WORD = 1,
     SELECT_NAME = 2,
     SELECT_PREFIX = 3, /* of the name */

@@ -336,7 +336,8 @@ enum access_kind {
     ACCESS_REVOCATIONS = 5, /* of sessions (gateway/revocations.h); feature level 11 */
     ACCESS_TENANCY = 6,     /* node/tenancy/tenancy.h; feature level 11 */
     ACCESS_HISTORY = 7,     /* meta/access_history.h; feature level 14 */
-    ACCESS_KIND_LAST = ACCESS_HISTORY,
+    ACCESS_ACCOUNT = 8,     /* gateway/account.h; feature level 15 */
+    ACCESS_KIND_LAST = ACCESS_ACCOUNT,
 };
 enum {
     META_ACCESS_NAME_BYTES_MAX = 128,

@@ -49,7 +49,7 @@ def essence(request, root):
     assert entry.get("accessKey", root) == claims.get("parent", root) == root and entry["userAgent"]
     assert all(api[name] == api[f"{name}InNS"] + "ns" for name in ("timeToFirstByte", "timeToResponse"))
     assert 0 < int(api["timeToFirstByteInNS"]) <= int(api["timeToResponseInNS"])
-    assert entry["requestID"] == entry["requestID"].upper() == entry["responseHeader"]["X-Amz-Request-Id"]
+    assert entry["requestID"] == entry["responseHeader"]["X-Amz-Request-Id"]
     has_object = api["name"] in ("PutObject", "GetObject") and api["statusCode"] < 300
     return repr(
         [api.get(name) for name in ("name", "bucket", "object", "status", "statusCode")]

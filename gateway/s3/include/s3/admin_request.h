@@ -11,3 +11,6 @@ bool s3_is_admin_request(const struct s3_head *head);
  * repeated ones, and its operation is ListBuckets. */
 enum s3_error s3_request_new_admin(const struct s3_head *head, struct s3_failure *failure,
                                    struct s3_request **out_request);
+/* The same for a request to S3 Control, which has neither a bucket nor an operation. */
+enum s3_error s3_request_new_control(const struct s3_head *head, struct s3_failure *failure,
+                                     struct s3_request **out_request);

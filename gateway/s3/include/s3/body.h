@@ -45,10 +45,11 @@ enum body_kind {
     BODY_LOGGING,         /* PutBucketLogging */
     BODY_ACCELERATE,      /* PutBucketAccelerateConfiguration */
     BODY_REQUEST_PAYMENT, /* PutBucketRequestPayment */
+    BODY_TAG_RESOURCE,    /* TagResource of S3 Control; yields `tagging` */
 };
 
 enum {
-    BODY_KIND_COUNT = 21,
+    BODY_KIND_COUNT = 22,
     BODY_DEPTH_MAX = 16,
     BODY_DELETE_COUNT_MAX = 1000,
     BODY_PART_COUNT_MAX = 10000,

@@ -33,12 +33,16 @@
     X(S3_BUCKET_ALREADY_OWNED_BY_YOU, "BucketAlreadyOwnedByYou", 409,                              \
       "Your previous request to create the named bucket succeeded and you already own it.")        \
     X(S3_BUCKET_NOT_EMPTY, "BucketNotEmpty", 409, "The bucket you tried to delete is not empty.")  \
+    X(S3_CONCURRENT_MODIFICATION, "ConcurrentModification", 409,                                   \
+      "The entity is being modified; try again.")                                                  \
     X(S3_CONDITIONAL_REQUEST_CONFLICT, "ConditionalRequestConflict", 409,                          \
       "A conflicting operation occurred during the request. Try again.")                           \
     X(S3_CROSS_LOCATION_LOGGING_PROHIBITED, "CrossLocationLoggingProhibited", 403,                 \
       "Cross-Region logging is not allowed.")                                                      \
+    X(S3_DELETE_CONFLICT, "DeleteConflict", 409, "The entity is still in use.")                    \
     X(S3_ENCRYPTION_TYPE_MISMATCH, "EncryptionTypeMismatch", 400,                                  \
       "The object is encrypted differently; send the encryption headers that created it.")         \
+    X(S3_ENTITY_ALREADY_EXISTS, "EntityAlreadyExists", 409, "The entity already exists.")          \
     X(S3_ENTITY_TOO_LARGE, "EntityTooLarge", 400,                                                  \
       "Your proposed upload exceeds the maximum allowed object size.")                             \
     X(S3_ENTITY_TOO_SMALL, "EntityTooSmall", 400,                                                  \
@@ -85,6 +89,7 @@
       "The requested partnumber is not satisfiable.")                                              \
     X(S3_INVALID_PART_ORDER, "InvalidPartOrder", 400,                                              \
       "The list of parts was not in ascending order. Parts must be ordered by part number.")       \
+    X(S3_INVALID_INPUT, "InvalidInput", 400, "A parameter has an invalid value.")                  \
     X(S3_INVALID_POLICY_DOCUMENT, "InvalidPolicyDocument", 400,                                    \
       "The content of the form does not meet the conditions specified in the policy document.")    \
     X(S3_INVALID_RANGE, "InvalidRange", 416, "The requested range is not satisfiable")             \
@@ -111,6 +116,7 @@
       "The XML you provided was not well-formed or did not validate against our published "        \
       "schema.")                                                                                   \
     X(S3_MALFORMED_POLICY, "MalformedPolicy", 400, "The policy document is malformed.")            \
+    X(S3_LIMIT_EXCEEDED, "LimitExceeded", 409, "The request exceeds a limit of the account.")      \
     X(S3_MALFORMED_POLICY_DOCUMENT, "MalformedPolicyDocument", 400,                                \
       "The request was rejected because the policy document was malformed.")                       \
     X(S3_MALFORMED_POST_REQUEST, "MalformedPOSTRequest", 400,                                      \
@@ -145,6 +151,7 @@
       "The lifecycle configuration does not exist")                                                \
     X(S3_NO_SUCH_OBJECT_LOCK_CONFIGURATION, "NoSuchObjectLockConfiguration", 404,                  \
       "The specified object does not have a ObjectLock configuration.")                            \
+    X(S3_NO_SUCH_ENTITY, "NoSuchEntity", 404, "The entity does not exist.")                        \
     X(S3_NO_SUCH_PUBLIC_ACCESS_BLOCK, "NoSuchPublicAccessBlockConfiguration", 404,                 \
       "The public access block configuration was not found")                                       \
     X(S3_NO_SUCH_TAG_SET, "NoSuchTagSet", 404, "The TagSet does not exist.")                       \

@@ -11,8 +11,14 @@
 #include <stdint.h>
 
 enum { S3_POLICY_BYTES_MAX = 20 << 10 };
-/* The cluster is one account. */
+/* The number of the default account (gateway/account.h). */
 #define S3_ACCOUNT_ID "000000000000"
+/* Those of teams begin like this, so that a policy can tell them from numbers that were written for
+ * AWS, without a lookup. */
+#define S3_TEAM_NUMBER_PREFIX "74253"
+bool s3_is_team_number(struct slice text);
+/* The fifth field of an ARN; empty if `text` is none. */
+struct slice s3_arn_account(struct slice text);
 /* On a bucket: its snapshots may be read with the permissions that the bucket has now. A statement
  * that allows everybody grants it only by name, so that no deleted object becomes public again. */
 #define S3_READ_SNAPSHOT "s3:ReadSnapshot"
@@ -29,6 +35,9 @@ enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_fa
 /* The same for a text that s3_policy_new has accepted before. It skips the costly checks of the
  * actions, so s3_policy_check_storable does not apply. */
 enum s3_error s3_policy_load(struct slice text, struct slice bucket, struct s3_policy **out_policy);
+/* The trust policy of a role, which names principals and actions of STS, and no resources. */
+enum s3_error s3_trust_policy_new(struct slice text, struct s3_failure *failure,
+                                  struct s3_policy **out_policy);
 struct s3_policy *s3_policy_ref(struct s3_policy *policy);
 void s3_policy_unref(struct s3_policy *policy); /* by the thread that took it */
 DEFINE_AUTO(s3_policy, s3_policy_unref)
@@ -76,9 +85,14 @@ struct s3_policy_question {
     struct slice arn;         /* replaces both for a resource of another service */
     struct slice kms_key;     /* of a kms: action: the name of the key for that object */
     bool kms_key_is_default;  /* so it is also alias/aws/s3 */
-    struct slice user;        /* who asks, empty: nobody knows */
+    struct slice user;        /* who asks, by the name within its account; empty: nobody knows */
     struct slice access_key;  /* the same by the key that signed, or that a session is of */
+    bool key_only_restricts;  /* being named by that key is no advantage */
     bool is_root;
+    /* The account numbers of the caller, and of the bucket or role; empty for the default one. */
+    struct slice account, owner;
+    bool is_delegated; /* the caller's own policies must allow it too, so its account admits it */
+    struct slice provider; /* of a web identity that asks for a role */
     /* Of an assumed-role session, else empty. A role without a session name is a token that does
      * not record one: it is denied what any session of the role is denied. */
     struct slice role, session_name;

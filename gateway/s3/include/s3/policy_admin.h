@@ -62,5 +62,7 @@ enum { ADMINISTRATOR_ACTION_COUNT = ADMIN_REMOVE_KEY + 1 };
 
 /* The name in policies, such as "admin:ServerInfo"; static. */
 const char *s3_admin_action_name(enum admin_action action);
+/* Whether a team's policies can grant the action, for the team's own users and buckets. */
+bool s3_admin_action_is_for_teams(const char *name);
 /* Whether `name` is exactly the name of one of these actions. */
 bool s3_admin_action_exists(struct slice name);

@@ -75,6 +75,7 @@ struct s3_credential {
     struct slice date;          /* V4: YYYYMMDD of the scope */
     struct slice region;        /* V4; may be empty where any region is accepted */
     struct slice session_token; /* x-amz-security-token; empty when absent */
+    bool is_for_iam;            /* V4: the service of its scope */
 };
 
 /* How the body is bound to the signature: x-amz-content-sha256. */

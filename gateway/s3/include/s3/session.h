@@ -31,6 +31,7 @@ enum session_kind {
     SESSION_ROLE = 2,         /* AssumeRole */
     SESSION_WEB_IDENTITY = 3, /* AssumeRoleWithWebIdentity */
     SESSION_UNSPECIFIED = 4,  /* a version 1 token, which has no claims */
+    SESSION_ASSUMED = 5,      /* AssumeRole of a role, so the parent key is another user's */
 };
 
 struct session {

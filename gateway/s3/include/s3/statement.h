@@ -32,8 +32,13 @@ json_t *statement_document(struct slice stored);
 
 /* A principal with this prefix matches nobody: no user or access key has a slash. */
 #define STATEMENT_REMOVED_PREFIX "removed/"
+struct removed_user {
+    struct slice name;           /* within its account; or an access key */
+    struct slice account, owner; /* as in struct s3_policy_question */
+    bool knows_iam;              /* of the policy (s3/policy_dialect.h) */
+};
 /* Put that before each principal that names `user`, wherever being named is an advantage. */
-void statement_remove_user(json_t *statement, struct slice user);
+void statement_remove_user(json_t *statement, const struct removed_user *user);
 
 /* Add a line for the report about statement `index`, counted from 0, to the array `notes`. */
 void statement_note(json_t *notes, size_t index, const char *format, ...)

@@ -44,6 +44,7 @@ static const struct sample {
              E(Grant, E(Grantee, E(ID, "b") E(DisplayName, "B")) E(Permission, "READ"))
                  E(Grant, E(Grantee, E(URI, "g")) E(Permission, "READ"))))},
     {BODY_TAGGING, " Tag ", E(Tagging, E(TagSet, TAG("k")))},
+    {BODY_TAG_RESOURCE, " Tag ", E(TagResourceRequest, E(Tags, TAG("k")))},
     {BODY_CORS, " CORSRule AllowedMethod AllowedOrigin AllowedHeader ExposeHeader ",
      E(CORSConfiguration,
        E(CORSRule, E(ID, "i") E(AllowedMethod, "GET") E(AllowedOrigin, "*") E(AllowedHeader, "*")

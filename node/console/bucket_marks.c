@@ -1,7 +1,8 @@
-/* Which of many buckets are public or versioned, for the list of buckets. The caller learns each
- * fact only with the permission of the S3 operation that tells it. */
+/* Which of many buckets are public, versioned or a team's, for the list of buckets. The caller
+ * learns each fact only with the permission of the operation that tells it. */
 #include "console_request.h"
 #include "runtime/deadline.h"
+#include "s3/policy_admin.h"
 
 #define METADATA_TIMEOUT_NS (20 * IO_NS_PER_S)
 
@@ -34,6 +35,20 @@ static enum s3_error find_versioned(struct io *io, struct meta_client *meta, uin
     return check_read(err);
 }
 
+/* A team recognizes only its own buckets. The operator could read the account in the bill. */
+static enum s3_error find_team(struct io *io, const struct console_request *request,
+                               const struct bucket *bucket, struct account_id *out_team)
+{
+    const struct account_id *own = principal_account(request->principal);
+    struct account_id team = account_of_owner(bucket->owner);
+    bool sees = account_owns(own, bucket);
+    if (!sees && !account_is_team(own))
+        TRY(may(io, request, s3_admin_action_name(ADMIN_DATA_USAGE_INFO), slice_of(NULL, 0),
+                &sees));
+    *out_team = sees ? team : DEFAULT_ACCOUNT;
+    return S3_OK;
+}
+
 /* Appends an object. A bucket that has been deleted has no marks. */
 static enum s3_error add_marks(struct io *io, const struct console_request *request,
                                struct slice name, json_t *list)
@@ -44,6 +59,7 @@ static enum s3_error add_marks(struct io *io, const struct console_request *requ
     bool sees_status = false;
     bool sees_versioning = false;
     bool is_versioned = false;
+    struct account_id team = DEFAULT_ACCOUNT;
     struct bucket bucket;
     TRY(may(io, request, "s3:GetBucketPolicyStatus", name, &sees_status));
     TRY(may(io, request, "s3:GetBucketVersioning", name, &sees_versioning));
@@ -53,8 +69,12 @@ static enum s3_error add_marks(struct io *io, const struct console_request *requ
         TRY(principal_find_public_cause(io, request->principal, &bucket, &cause));
     if (err == OK && sees_versioning)
         TRY(find_versioned(io, meta, bucket.id, &is_versioned));
-    (void)json_array_append_new(list, json_pack("{s:s*, s:o*}", "public_by", causes[cause],
-                                                "versioned", is_versioned ? json_true() : NULL));
+    if (err == OK)
+        TRY(find_team(io, request, &bucket, &team));
+    (void)json_array_append_new(list,
+                                json_pack("{s:s*, s:o*, s:s*}", "public_by", causes[cause],
+                                          "versioned", is_versioned ? json_true() : NULL, "account",
+                                          account_is_team(&team) ? team.name : NULL));
     return check_read(io_yield(io)); /* this reactor also runs Raft */
 }
 

@@ -203,7 +203,10 @@ void console_explain(struct io *io, struct console_request *request)
         account_qualify(principal_account(request->principal), slice_of_text(user));
     if (user != NULL && (is_anonymous || strcmp(stored, principal_user(request->principal)) != 0))
         asked.user = slice_of_text(is_anonymous ? user : stored);
-    if (asked.user.data != NULL && !console_confine(io, request, asked.question.bucket))
+    /* A new bucket is decided by its name alone. */
+    bool reads_bucket = strcmp(asked.question.action, "s3:CreateBucket") != 0;
+    if (asked.user.data != NULL && reads_bucket &&
+        !console_confine(io, request, asked.question.bucket))
         return;
     if (asked.user.data == NULL || (require_admin(io, request, ADMIN_LIST_USERS) &&
                                     require_admin(io, request, ADMIN_GET_POLICY)))

@@ -73,14 +73,17 @@ static const char *method_of(const struct console_session *session, const char *
                                                                                     : "oidc";
 }
 
+/* A team's member has the name that the admin API shows to the team. */
 static json_t *describe(struct io *io, const struct console_request *request,
                         const struct console_session *session, const char *user)
 {
     const struct console_options *options = &request->console->options;
+    struct slice team = account_prefix(slice_of_text(user));
+    struct slice name = slice_skip(slice_of_text(user), team.bytes > 0 ? team.bytes + 1 : 0);
     return json_pack(
-        "{s:o, s:b, s:s, s:o, s:o, s:o, s:o, s:s, s:o, s:o, s:s?, s:o, s:b, s:b, s:o}", "user",
-        console_text_or_null(slice_of_text(user)), "root", user[0] == '\0', "method",
-        method_of(session, user), "access_key", console_text_or_null(session->access_key),
+        "{s:o, s:o, s:b, s:s, s:o, s:o, s:o, s:o, s:s, s:o, s:o, s:s?, s:o, s:b, s:b, s:o}", "user",
+        console_text_or_null(name), "account", console_text_or_null(team), "root", user[0] == '\0',
+        "method", method_of(session, user), "access_key", console_text_or_null(session->access_key),
         "subject", console_text_or_null(session->subject), "expires_ms",
         admin_json_number(session->expires_ms), "now_ms", admin_json_number(io_wall_ms(io)),
         "version", options->version, "region",

@@ -1,6 +1,9 @@
 // Users, groups, policies and access keys (docs/reference/admin-api.json).
-import { getJson, postJson, type Query, readText, request } from "./http";
+import { listAccounts } from "./accounts";
+import { isDenied } from "./errors";
+import { getJson, getPages, postJson, type Query, readText, request } from "./http";
 import type { Question } from "./permissions";
+import { currentSession } from "./session";
 
 export interface User {
   name: string;
@@ -8,7 +11,13 @@ export interface User {
   groups: string[];
   subjects?: string[];
   disabled?: boolean;
+  /** Documents by name. Only the IAM API changes these and `trust`. */
+  inline?: Record<string, unknown>;
+  /** Who can assume it. It makes the record a role, which has neither keys nor groups. */
+  trust?: unknown;
 }
+
+export const isRole = ({ trust }: User) => trust !== undefined;
 
 /** Whether the user stands for an identity of a provider, and gets its rights when it signs in. */
 export const isExternal = ({ name }: User) => name.includes(":");
@@ -17,6 +26,7 @@ export interface Group {
   name: string;
   policies: string[];
   identities?: string[];
+  inline?: Record<string, unknown>;
   disabled?: boolean;
 }
 
@@ -29,9 +39,16 @@ export interface AccessKey {
   /** The key or session that created it, and with which it ends. */
   maker?: string;
   disabled?: boolean;
+  /** Absent or null if it is unknown. */
+  created?: string | null;
+  /** Absent or null if no use is recorded. */
+  last_used?: string | null;
 }
 
+/** The operator sees a team's records as ACCOUNT/NAME, also in the lists of users and groups. */
 export interface Directory {
+  /** The accounts that names begin with. It is empty for a team, which sees only its own names. */
+  teams: Set<string>;
   users: User[];
   groups: Group[];
   policies: string[];
@@ -46,9 +63,49 @@ export interface Explanation {
   statement: unknown;
 }
 
-export const BUILT_IN_POLICIES = ["readonly", "readwrite", "writeonly"];
+const MANAGED_POLICIES = [
+  "aws:AdministratorAccess",
+  "aws:AmazonS3FullAccess",
+  "aws:AmazonS3ReadOnlyAccess",
+  "aws:IAMFullAccess",
+  "aws:IAMReadOnlyAccess",
+];
+export const BUILT_IN_POLICIES = ["readonly", "readwrite", "writeonly", ...MANAGED_POLICIES];
 
-export const getDirectory = (signal?: AbortSignal) => getJson<Directory>("admin/access", { signal });
+const prefixOf = (name: string): string => /^([a-z][a-z0-9-]+)\//.exec(name)?.[1] ?? "";
+
+/** The account that has the record of this name; "" for that of the caller. */
+export const teamOf = ({ teams }: Directory, name: string): string => (teams.has(prefixOf(name)) ? prefixOf(name) : "");
+
+/** The name in the directory of the policy that the user or group `holder` calls `name`. */
+export function qualifyPolicy(directory: Directory, holder: string, name: string): string {
+  const team = teamOf(directory, holder);
+  return team && !BUILT_IN_POLICIES.includes(name) ? `${team}/${name}` : name;
+}
+
+/** A user's prefix is always an account. That of a group or policy can be a part of its name. */
+async function findTeams({ users, groups, policies }: Directory, signal?: AbortSignal): Promise<Set<string>> {
+  if (currentSession().account) return new Set();
+  const teams = new Set(users.map(({ name }) => prefixOf(name)).filter(Boolean));
+  const others = [...groups.map(({ name }) => name), ...policies].map(prefixOf).filter(Boolean);
+  if (others.every((prefix) => teams.has(prefix))) return teams;
+  const accounts = await listAccounts(signal).catch((error) => (isDenied(error) ? [] : Promise.reject(error)));
+  return new Set([...teams, ...accounts.map(({ name }) => name)]);
+}
+
+export async function getDirectory(signal?: AbortSignal): Promise<Directory> {
+  const directory = await getJson<Directory>("admin/access", { signal });
+  directory.teams = await findTeams(directory, signal);
+  if (directory.teams.size === 0) return directory;
+  directory.policies = [...new Set([...directory.policies, ...MANAGED_POLICIES])];
+  for (const holder of [...directory.users, ...directory.groups])
+    holder.policies = holder.policies.map((name) => qualifyPolicy(directory, holder.name, name));
+  for (const user of directory.users) {
+    const team = teamOf(directory, user.name);
+    if (team) user.groups = user.groups.map((name) => `${team}/${name}`);
+  }
+  return directory;
+}
 
 /** Creates the user or group, or changes the given fields of an `existing` one. Lists are separated by commas. */
 export const setRecord = (kind: "user" | "group", name: string, existing: boolean, fields: Query) =>
@@ -75,14 +132,12 @@ export async function listKeys(user: string, signal?: AbortSignal): Promise<Acce
 }
 
 export async function listAllKeys(signal: AbortSignal): Promise<AccessKey[]> {
-  const all: AccessKey[] = [];
-  for (let after: string | undefined = ""; after !== undefined;) {
-    const page: { keys: AccessKey[]; next?: string } = await getJson("admin/access/keys", { query: { after }, signal });
-    all.push(...page.keys);
-    after = page.next;
-  }
-  return all;
+  const pages = await getPages<{ keys: AccessKey[] }>("admin/access/keys", { after: "" }, signal);
+  return pages.flatMap(({ keys }) => keys);
 }
+
+export const setKeyDisabled = ({ access_key, user }: AccessKey, disabled: boolean) =>
+  postJson("admin/access/key", { access_key, disabled }, { query: { user, existing: "true" } });
 
 /** Root has only one key, so its further keys belong to this user. The server creates it with the first. */
 export const USER_OF_ROOT = "root-service-accounts";

@@ -49,6 +49,8 @@ export interface BucketMarks {
   /** What admits everyone to some part of the bucket. The ACLs of objects are not examined. */
   public_by?: "policy" | "acl";
   versioned?: boolean;
+  /** The team that has it. A team learns only its own name. */
+  account?: string;
 }
 
 const MARKED_AT_ONCE = 200;

@@ -51,6 +51,18 @@ export async function getJson<T>(path: string, options?: RequestOptions): Promis
   return JSON.parse(await readText(await request("GET", path, options)));
 }
 
+/** Every page of a route that takes `after` and returns `next`. */
+export async function getPages<T>(path: string, query: Query, signal?: AbortSignal): Promise<[T, ...T[]]> {
+  const get = (after?: string) => getJson<T & { next?: string | null }>(path, { query: { ...query, after }, signal });
+  let page = await get(query.after);
+  const pages: [T, ...T[]] = [page];
+  while (page.next) {
+    page = await get(page.next);
+    pages.push(page);
+  }
+  return pages;
+}
+
 export async function postJson<T>(path: string, value?: unknown, options?: RequestOptions): Promise<T> {
   const content =
     value === undefined ? {} : { body: JSON.stringify(value), headers: { "Content-Type": "application/json" } };

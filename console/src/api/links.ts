@@ -38,12 +38,17 @@ export async function findPublicUrl(object: ObjectRef, signal: AbortSignal): Pro
   return url && (await headObject(object, signal)).encryption.algorithm !== "aws:kms" ? url : null;
 }
 
+/** Without a `name`, the response names the file. */
+export function saveAs(url: string, name = ""): void {
+  const anchor = document.createElement("a");
+  anchor.href = url;
+  anchor.download = name;
+  anchor.click();
+}
+
 /** The browser streams the object to disk, so its size does not matter. */
 export async function download(object: ObjectRef): Promise<void> {
-  const anchor = document.createElement("a");
-  anchor.href = (await createLink("download", object)).url;
-  anchor.download = "";
-  anchor.click();
+  saveAs((await createLink("download", object)).url);
 }
 
 /**

@@ -3,8 +3,10 @@ import { Store } from "../lib/store";
 
 export interface Session {
   token: string;
-  /** null for root. */
+  /** null for root. A team's member has it without the account. */
   user: string | null;
+  /** The team; null in the default account. */
+  account: string | null;
   root: boolean;
   method: "key" | "oidc" | "ldap";
   access_key: string | null;

@@ -1,7 +1,7 @@
 // How much each bucket stores, and its quota (docs/reference/admin-api.json).
 import { forEachConcurrently } from "../lib/concurrency";
 import { isDenied } from "./errors";
-import { getJson, postJson } from "./http";
+import { getJson, getPages, postJson } from "./http";
 
 export interface BucketUsage {
   bucket: string;
@@ -43,17 +43,8 @@ export function getUsage(bucket: string, signal?: AbortSignal): Promise<BucketUs
 
 /** Of all buckets, for administrators. */
 export async function listUsage(signal: AbortSignal): Promise<BucketUsage[]> {
-  const all: BucketUsage[] = [];
-  let after: string | undefined;
-  do {
-    const page: { buckets: BucketUsage[]; next: string | null } = await getJson("admin/buckets/usage", {
-      query: { after },
-      signal,
-    });
-    all.push(...page.buckets);
-    after = page.next ?? undefined;
-  } while (after);
-  return all;
+  const pages = await getPages<{ buckets: BucketUsage[] }>("admin/buckets/usage", {}, signal);
+  return pages.flatMap(({ buckets }) => buckets);
 }
 
 /** For other users: one request per bucket, so only for the first buckets. */

@@ -45,6 +45,7 @@ const GLOBAL_ACTIONS = {
   deletePolicy: "admin:DeletePolicy",
   listKeys: "admin:ListServiceAccounts",
   createKey: "admin:CreateServiceAccount",
+  updateKey: "admin:UpdateServiceAccount",
   removeKey: "admin:RemoveServiceAccount",
 };
 

@@ -4,6 +4,7 @@ import {
   mdiAccountOutline,
   mdiBellOutline,
   mdiDatabaseOutline,
+  mdiDomain,
   mdiHomeSwitchOutline,
   mdiKeyChainVariant,
   mdiKeyOutline,
@@ -20,6 +21,7 @@ import { GroupsPage } from "../pages/access/groups-page";
 import { AllKeysPage, MyKeysPage } from "../pages/access/keys-card";
 import { PoliciesPage } from "../pages/access/policies-page";
 import { UsersPage } from "../pages/access/users-page";
+import { AccountsSection, accountTabs } from "../pages/accounts/section";
 import { BucketsSection } from "../pages/buckets/section";
 import { ClusterPage } from "../pages/cluster/cluster-page";
 import { KeysPage } from "../pages/keys/keys-page";
@@ -46,6 +48,22 @@ export const SECTIONS: Section[] = [
     group: "Storage",
     offered: () => true,
     Page: BucketsSection,
+  },
+  {
+    path: "accounts",
+    title: "Accounts",
+    icon: mdiDomain,
+    group: "Access",
+    offered: (may, session) => !session.account && accountTabs(may).length > 0,
+    Page: AccountsSection,
+  },
+  {
+    path: "accounts",
+    title: "Account",
+    icon: mdiDomain,
+    group: "Access",
+    offered: (may, session) => Boolean(session.account) && accountTabs(may).length > 0,
+    Page: AccountsSection,
   },
   {
     path: "users",

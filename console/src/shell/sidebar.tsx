@@ -51,6 +51,7 @@ export function Sidebar({ session, sections, current, onSignOut }: SidebarProps)
         </span>
         <div class="grow">
           <strong title={name}>{name}</strong>
+          {session.account && <span class="hint">Account {session.account}</span>}
           <span class="hint">Shale {session.version}</span>
         </div>
         <ThemeButton />

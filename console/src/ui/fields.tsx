@@ -1,6 +1,19 @@
 // Labeled form controls. All are controlled, so what was typed survives an error.
-import type { ComponentChildren } from "preact";
-import { useId } from "preact/hooks";
+import { type ComponentChildren, createContext } from "preact";
+import { useContext, useId, useLayoutEffect } from "preact/hooks";
+import { messageOf } from "../api/errors";
+
+/** Thrown by a form's `onSubmit`, it is shown at the text field or list that has this label. */
+export class FieldError extends Error {
+  constructor(
+    readonly label: string,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+export const FieldErrorContext = createContext<FieldError | undefined>(undefined);
 
 interface FieldProps<T> {
   label: string;
@@ -13,14 +26,26 @@ interface FieldProps<T> {
 interface ControlIds {
   id: string;
   "aria-describedby": string | undefined;
+  "aria-invalid": true | undefined;
 }
 
 function Field(props: { label: string; hint?: ComponentChildren; children: (ids: ControlIds) => ComponentChildren }) {
   const id = useId();
+  const thrown = useContext(FieldErrorContext);
+  const error = thrown?.label === props.label ? thrown : undefined;
+  useLayoutEffect(() => {
+    if (error) document.getElementById(id)?.focus();
+  }, [error]);
+  const described = [error && `${id}-error`, props.hint && `${id}-hint`].filter(Boolean).join(" ");
   return (
     <div class="field">
       <label for={id}>{props.label}</label>
-      {props.children({ id, "aria-describedby": props.hint ? `${id}-hint` : undefined })}
+      {props.children({ id, "aria-describedby": described || undefined, "aria-invalid": error && true })}
+      {error && (
+        <p class="field-error" role="alert" id={`${id}-error`}>
+          {messageOf(error)}
+        </p>
+      )}
       {props.hint && (
         <p class="hint" id={`${id}-hint`}>
           {props.hint}

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useAction } from "../lib/use-action";
 import { Button } from "./button";
+import { FieldError, FieldErrorContext } from "./fields";
 import { ErrorNotice } from "./notice";
 
 export interface FormProps {
@@ -9,7 +10,7 @@ export interface FormProps {
   submit: string | undefined;
   danger?: boolean;
   disabled?: boolean;
-  /** What it throws is shown above the buttons. */
+  /** What it throws is shown above the buttons, or at the field of a FieldError. */
   onSubmit: () => Promise<unknown>;
   /** Further buttons. */
   actions?: ComponentChildren;
@@ -21,10 +22,11 @@ export function Form({ children, submit, danger, disabled, onSubmit, actions }: 
     event.preventDefault();
     if (submit && !disabled) void action.run(onSubmit);
   };
+  const atField = action.error instanceof FieldError ? action.error : undefined;
   return (
     <form class="stack" onSubmit={send}>
-      {children}
-      <ErrorNotice error={action.error} />
+      <FieldErrorContext.Provider value={atField}>{children}</FieldErrorContext.Provider>
+      {!atField && <ErrorNotice error={action.error} />}
       {(submit || actions) && (
         <div class="form-actions">
           {actions}

@@ -2,7 +2,7 @@
 
 import { mdiShieldSearch } from "@mdi/js";
 import { useLayoutEffect, useState } from "preact/hooks";
-import { explain, getDirectory } from "../../api/access";
+import { type Directory, explain, getDirectory } from "../../api/access";
 import { listBuckets } from "../../api/buckets";
 import { currentSession } from "../../api/session";
 import { isSame } from "../../lib/merge";
@@ -36,22 +36,28 @@ function ask({ user, action, bucket, key }: Fields) {
   return explain({ action, ...resource, ...(other && { user: user === ANONYMOUS ? "" : user }) });
 }
 
+function useMayAskForOthers(): boolean {
+  const may = useGlobalRights();
+  return may.listUsers && may.getPolicy;
+}
+
 function QuestionForm({
   fields,
   setFields,
   onAsk,
+  directory,
 }: {
   fields: Fields;
   setFields: (fields: Fields) => void;
   onAsk: () => void;
+  directory: Directory | undefined;
 }) {
-  const may = useGlobalRights();
-  const mayAskForOthers = may.listUsers && may.getPolicy;
+  const mayAskForOthers = useMayAskForOthers();
   const bind = (name: keyof Fields) => ({
     value: fields[name],
     onChange: (value: string) => setFields({ ...fields, [name]: value }),
   });
-  const users = useLoad(async (signal) => (mayAskForOthers ? (await getDirectory(signal)).users : []), []).data ?? [];
+  const users = directory?.users ?? [];
   const buckets = useLoad(listBuckets, []).data ?? [];
   const who: [string, string][] = [
     ["", "Myself"],
@@ -81,6 +87,8 @@ export function CheckPage({ route: { query } }: { route: Route }) {
   const value = (name: keyof Fields) => query.get(name) ?? "";
   const asked: Fields = { user: value("user"), action: value("action"), bucket: value("bucket"), key: value("key") };
   const answer = useLoad(async () => asked.action && ask(asked), [query.toString()]);
+  const mayAskForOthers = useMayAskForOthers();
+  const directory = useLoad(async (signal) => (mayAskForOthers ? getDirectory(signal) : undefined), []).data;
   const initial = { ...asked, action: asked.action || "s3:GetObject" };
   const [fields, setFields] = useState(initial);
   // A verdict is shown only beside the question that it answers.
@@ -95,13 +103,13 @@ export function CheckPage({ route: { query } }: { route: Route }) {
   return (
     <Page title="Check access" subtitle="Find out why a request is allowed or denied, without making it.">
       <Card>
-        <QuestionForm fields={fields} setFields={setFields} onAsk={onAsk} />
+        <QuestionForm fields={fields} setFields={setFields} onAsk={onAsk} directory={directory} />
       </Card>
       <Card>
         <Loaded of={answered ? answer : { ...answer, data: "" as const, error: undefined }}>
           {(explanation) =>
             explanation ? (
-              <Verdict explanation={explanation} />
+              <Verdict explanation={explanation} user={withUser(asked).user} directory={directory} />
             ) : (
               <Empty icon={mdiShieldSearch} title="Why is this denied?">
                 Describe a request to see the statement that decides it.

@@ -1,10 +1,18 @@
-import { mdiAccountGroupOutline, mdiDeleteOutline, mdiPencilOutline, mdiPlus } from "@mdi/js";
+import { mdiAccountGroupOutline, mdiDeleteOutline, mdiPencilOutline, mdiPlus, mdiScriptTextOutline } from "@mdi/js";
 import { useState } from "preact/hooks";
-import { type Directory, type Group, getDirectory, isExternal, removeRecord, setRecord } from "../../api/access";
+import {
+  type Directory,
+  type Group,
+  getDirectory,
+  isExternal,
+  isRole,
+  removeRecord,
+  setRecord,
+} from "../../api/access";
 import { useLoad } from "../../lib/use-load";
 import { useGlobalRights } from "../../shell/global-rights";
 import { Button } from "../../ui/button";
-import { confirmAction, FormDialog, openDialog } from "../../ui/dialog";
+import { confirmAction, Dialog, FormDialog, openDialog } from "../../ui/dialog";
 import { CheckboxGroup, TextField } from "../../ui/fields";
 import { Card, Page } from "../../ui/layout";
 import { Menu } from "../../ui/menu";
@@ -12,9 +20,21 @@ import { NamedList } from "../../ui/named-list";
 import { Badge } from "../../ui/notice";
 import { Empty, Loaded } from "../../ui/states";
 import { Detailed } from "../../ui/table";
-import { checkUnused, findExisting, NAME_HINT_TEXT, Names, onlyIn } from "./shared";
+import {
+  checkUnused,
+  findExisting,
+  IAM_ONLY,
+  InlinePolicies,
+  inAccountOf,
+  NAME_HINT_TEXT,
+  Names,
+  onlyIn,
+  policiesFor,
+  policyNames,
+  withTeamHint,
+} from "./shared";
 
-const localUsers = (directory: Directory) => directory.users.filter((user) => !isExternal(user));
+const localUsers = (directory: Directory) => directory.users.filter((user) => !isExternal(user) && !isRole(user));
 
 const membersOf = (directory: Directory, group: string) =>
   localUsers(directory)
@@ -37,6 +57,13 @@ function GroupDialog({ group, directory, onChange }: { group?: Group; directory:
   const [policies, setPolicies] = useState(group?.policies ?? []);
   const [saved, setSaved] = useState(policies);
   const [members, setMembers] = useState(before);
+  // The name decides the account, and so what can be chosen.
+  const policyOptions = policiesFor(directory, name);
+  const memberOptions = inAccountOf(
+    directory,
+    name,
+    localUsers(directory).map((user) => user.name),
+  );
   const submit = async () => {
     const { groups } = await getDirectory();
     if (exists) findExisting(name, groups);
@@ -45,10 +72,16 @@ function GroupDialog({ group, directory, onChange }: { group?: Group; directory:
         name,
         groups.map((one) => one.name),
       );
-    await setRecord("group", name, exists, { attach: onlyIn(policies, saved), detach: onlyIn(saved, policies) });
+    await setRecord("group", name, exists, {
+      attach: onlyIn(
+        policies.filter((one) => policyOptions.includes(one)),
+        saved,
+      ),
+      detach: onlyIn(saved, policies),
+    });
     setSaved(policies);
     setExists(true);
-    await changeMembers(name, before, members).finally(onChange);
+    await changeMembers(name, before, inAccountOf(directory, name, members)).finally(onChange);
   };
   return (
     <FormDialog
@@ -56,17 +89,20 @@ function GroupDialog({ group, directory, onChange }: { group?: Group; directory:
       submit={exists ? "Save" : "Create group"}
       onSubmit={submit}
     >
-      {!exists && <TextField label="Name" required value={name} onChange={setName} hint={NAME_HINT_TEXT} />}
-      {may.attachPolicy && (
-        <CheckboxGroup label="Policies" options={directory.policies} value={policies} onChange={setPolicies} />
-      )}
-      {may.createUser && may.removeFromGroup && localUsers(directory).length > 0 && (
-        <CheckboxGroup
-          label="Members"
-          options={localUsers(directory).map((user) => user.name)}
-          value={members}
-          onChange={setMembers}
+      {!exists && (
+        <TextField
+          label="Name"
+          required
+          value={name}
+          onChange={setName}
+          hint={withTeamHint(NAME_HINT_TEXT, directory)}
         />
+      )}
+      {may.attachPolicy && (
+        <CheckboxGroup label="Policies" options={policyOptions} value={policies} onChange={setPolicies} />
+      )}
+      {may.createUser && may.removeFromGroup && memberOptions.length > 0 && (
+        <CheckboxGroup label="Members" options={memberOptions} value={members} onChange={setMembers} />
       )}
     </FormDialog>
   );
@@ -81,18 +117,33 @@ export function GroupsPage() {
     confirmAction(`Delete ${name}?`, "Only a group without members can be deleted.", "Delete group", () =>
       removeRecord("group", name).then(load.reload),
     );
+  const showInline = ({ name, inline = {} }: Group) =>
+    openDialog(
+      <Dialog title={`Inline policies of ${name}`} wide>
+        <div class="stack">
+          <p class="muted">{IAM_ONLY}</p>
+          <InlinePolicies of={inline} />
+        </div>
+      </Dialog>,
+    );
   const menu = (group: Group) => (
     <Menu
       label={`Actions for ${group.name}`}
       items={[
         may.addToGroup && { label: "Edit", icon: mdiPencilOutline, run: () => edit(group) },
+        may.getPolicy &&
+          Object.keys(group.inline ?? {}).length > 0 && {
+            label: "Show inline policies",
+            icon: mdiScriptTextOutline,
+            run: () => showInline(group),
+          },
         may.removeFromGroup && { label: "Delete", icon: mdiDeleteOutline, danger: true, run: () => remove(group) },
       ]}
     />
   );
   const policies = (group: Group) => (
     <div class="row">
-      <Names names={group.policies} />
+      <Names names={policyNames(group)} />
       {group.disabled && <Badge tone="warn">Disabled</Badge>}
     </div>
   );

@@ -42,10 +42,10 @@ function parsePolicy(text: string): object {
   }
 }
 
-function CreatedDialog({ created }: { created: NewKey }) {
+export function CreatedDialog({ created, title = "Access key created" }: { created: NewKey; title?: string }) {
   const end = created.expires && formatTime(new Date(created.expires));
   return (
-    <Dialog title="Access key created" wide>
+    <Dialog title={title} wide>
       <div class="stack">
         <Notice tone="warn">Copy the secret key now. It cannot be shown again.</Notice>
         {created.maker ? (

@@ -4,6 +4,7 @@ import { mdiDeleteOutline } from "@mdi/js";
 import { useState } from "preact/hooks";
 import { BUILT_IN_POLICIES, getDirectory, getPolicy, removeRecord, setPolicy } from "../../api/access";
 import { hasStatus } from "../../api/errors";
+import { currentSession } from "../../api/session";
 import { readablePolicy } from "../../lib/policy-text";
 import { link, navigate } from "../../lib/router";
 import { useLoad } from "../../lib/use-load";
@@ -18,8 +19,8 @@ import { Loaded } from "../../ui/states";
 import { toast } from "../../ui/toast";
 import { useUnsaved } from "../../ui/use-unsaved";
 import { usePolicyDraft } from "../policy-draft";
-import { checkBucketIsNamed, POLICY_TEMPLATES } from "./policy-templates";
-import { checkUnused, NAME_HINT_TEXT, policyLink } from "./shared";
+import { CLUSTER_TEMPLATE, checkBucketIsNamed, POLICY_TEMPLATES } from "./policy-templates";
+import { checkUnused, NAME_HINT_TEXT, policyLink, withTeamHint } from "./shared";
 
 const POLICIES = { text: "Policies", href: link(["policies"]) };
 const TEMPLATE_OPTIONS = Object.keys(POLICY_TEMPLATES).map((name) => [name, name] as const);
@@ -29,6 +30,7 @@ export function NewPolicyPage() {
   const [name, setName] = useState("");
   const [template, setTemplate] = useState(TEMPLATE_OPTIONS[0]?.[0] ?? "");
   const [text, setText] = useState(POLICY_TEMPLATES[template] ?? "");
+  const directory = useLoad(getDirectory, []).data; // only for a hint, so an error does not matter
   useUnsaved(text !== POLICY_TEMPLATES[template]);
   const choose = (chosen: string) => {
     setTemplate(chosen);
@@ -46,10 +48,16 @@ export function NewPolicyPage() {
       <Card>
         <Form submit="Create policy" onSubmit={submit}>
           <div class="columns">
-            <TextField label="Name" required value={name} onChange={setName} hint={NAME_HINT_TEXT} />
+            <TextField
+              label="Name"
+              required
+              value={name}
+              onChange={setName}
+              hint={withTeamHint(NAME_HINT_TEXT, directory)}
+            />
             <SelectField
               label="Template"
-              options={TEMPLATE_OPTIONS}
+              options={TEMPLATE_OPTIONS.filter(([one]) => one !== CLUSTER_TEMPLATE || !currentSession().account)}
               value={template}
               onChange={choose}
               hint="Choosing one replaces the document."

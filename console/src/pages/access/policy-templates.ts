@@ -16,6 +16,9 @@ export const BUCKET_TEMPLATES: string[] = [
   "Read one bucket",
 ] satisfies (keyof typeof documents)[];
 
+/** It would allow a team nothing. */
+export const CLUSTER_TEMPLATE: keyof typeof documents = "View the cluster";
+
 export const withBucket = (text: string, bucket: string): string =>
   bucket ? text.replaceAll(PLACEHOLDER, () => `:::${bucket}`) : text;
 

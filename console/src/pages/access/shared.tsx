@@ -1,5 +1,7 @@
 // What the pages of users, groups and policies have in common.
+import { BUILT_IN_POLICIES, type Directory, teamOf } from "../../api/access";
 import { mergeSet } from "../../lib/merge";
+import { prettyJson } from "../../lib/policy-text";
 import { link } from "../../lib/router";
 import { Badge } from "../../ui/notice";
 
@@ -8,6 +10,19 @@ export const NAME_HINT_TEXT = "Up to 128 bytes, without commas";
 
 export const userLink = (name: string): string => link(["users"], { name });
 export const policyLink = (name: string): string => link(["policies"], { name });
+
+/** Tells the operator how to name a team's record, if there are teams. */
+export const withTeamHint = (hint: string, directory: Directory | undefined): string =>
+  directory?.teams.size ? `${hint}. ACCOUNT/NAME creates it in that account.` : hint;
+
+/** Those of `names` that the record `holder` can refer to. */
+export const inAccountOf = (directory: Directory, holder: string, names: string[]): string[] =>
+  names.filter((name) => teamOf(directory, name) === teamOf(directory, holder));
+
+export const policiesFor = (directory: Directory, holder: string): string[] =>
+  directory.policies.filter(
+    (name) => BUILT_IN_POLICIES.includes(name) || teamOf(directory, name) === teamOf(directory, holder),
+  );
 
 /** The server creates and updates by the same request, so a taken name would silently change its owner's record. */
 export function checkUnused(name: string, taken: string[]): void {
@@ -33,6 +48,27 @@ export function ifChanged(before: string[] | undefined, after: string[], current
 /** The names that only `first` has, as a parameter. The server applies such additions and removals atomically. */
 export const onlyIn = (first: string[] = [], second: string[] = []): string | undefined =>
   first.filter((name) => !second.includes(name)).join() || undefined;
+
+export const IAM_ONLY = "The IAM API changes this, for example with aws iam.";
+
+export function InlinePolicies({ of }: { of: Record<string, unknown> }) {
+  return (
+    <>
+      {Object.entries(of).map(([name, document]) => (
+        <section key={name} class="stack" aria-label={name}>
+          <h3 class="verbatim">{name}</h3>
+          <pre>{prettyJson(document)}</pre>
+        </section>
+      ))}
+    </>
+  );
+}
+
+/** The attached and the inline policies of a user, role or group. */
+export const policyNames = ({ policies, inline = {} }: { policies: string[]; inline?: object }): string[] => [
+  ...policies,
+  ...Object.keys(inline).map((name) => `${name} (inline)`),
+];
 
 export function Names({ names }: { names: string[] }) {
   if (names.length === 0) return <span class="muted">None</span>;

@@ -1,9 +1,19 @@
 import { useState } from "preact/hooks";
-import { type Directory, getDirectory, setRecord, type User } from "../../api/access";
+import { type Directory, getDirectory, isRole, setRecord, teamOf, type User } from "../../api/access";
+import { currentSession } from "../../api/session";
 import { useGlobalRights } from "../../shell/global-rights";
 import { FormDialog } from "../../ui/dialog";
 import { CheckboxGroup, TextField } from "../../ui/fields";
-import { checkUnused, findExisting, ifChanged, NAME_HINT, onlyIn } from "./shared";
+import {
+  checkUnused,
+  findExisting,
+  ifChanged,
+  inAccountOf,
+  NAME_HINT,
+  onlyIn,
+  policiesFor,
+  withTeamHint,
+} from "./shared";
 
 /** Creates a user unless `user` is given. */
 export function UserDialog({
@@ -20,6 +30,17 @@ export function UserDialog({
   const [policies, setPolicies] = useState(user?.policies ?? []);
   const [groups, setGroups] = useState(user?.groups ?? []);
   const [subjects, setSubjects] = useState(user?.subjects?.join(", ") ?? "");
+  // The name decides the account, and so what can be chosen.
+  const policyOptions = policiesFor(directory, name);
+  const groupOptions =
+    user && isRole(user)
+      ? []
+      : inAccountOf(
+          directory,
+          name,
+          directory.groups.map((group) => group.name),
+        );
+  const takesSubjects = !currentSession().account && !teamOf(directory, name) && !(user && isRole(user));
   const submit = async () => {
     const { users } = await getDirectory();
     const current = user && findExisting(name, users);
@@ -33,11 +54,17 @@ export function UserDialog({
       .map((one) => one.trim())
       .filter(Boolean);
     await setRecord("user", name, user !== undefined, {
-      attach: onlyIn(policies, user?.policies),
+      attach: onlyIn(
+        policies.filter((one) => policyOptions.includes(one)),
+        user?.policies,
+      ),
       detach: onlyIn(user?.policies, policies),
-      join: onlyIn(groups, user?.groups),
+      join: onlyIn(
+        groups.filter((one) => groupOptions.includes(one)),
+        user?.groups,
+      ),
       leave: onlyIn(user?.groups, groups),
-      subjects: ifChanged(user?.subjects, subjectList, current?.subjects),
+      subjects: takesSubjects ? ifChanged(user?.subjects, subjectList, current?.subjects) : undefined,
     });
     onSaved(name);
   };
@@ -47,19 +74,16 @@ export function UserDialog({
       submit={user ? "Save" : "Create user"}
       onSubmit={submit}
     >
-      {!user && <TextField label="Name" required value={name} onChange={setName} hint={NAME_HINT} />}
+      {!user && (
+        <TextField label="Name" required value={name} onChange={setName} hint={withTeamHint(NAME_HINT, directory)} />
+      )}
       {may.attachPolicy && (
-        <CheckboxGroup label="Policies" options={directory.policies} value={policies} onChange={setPolicies} />
+        <CheckboxGroup label="Policies" options={policyOptions} value={policies} onChange={setPolicies} />
       )}
-      {may.addToGroup && may.removeFromGroup && directory.groups.length > 0 && (
-        <CheckboxGroup
-          label="Groups"
-          options={directory.groups.map((group) => group.name)}
-          value={groups}
-          onChange={setGroups}
-        />
+      {may.addToGroup && may.removeFromGroup && groupOptions.length > 0 && (
+        <CheckboxGroup label="Groups" options={groupOptions} value={groups} onChange={setGroups} />
       )}
-      {may.createAnyKey && (
+      {may.createAnyKey && takesSubjects && (
         <TextField
           label="Single sign-on subjects"
           value={subjects}

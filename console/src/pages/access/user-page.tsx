@@ -5,7 +5,9 @@ import {
   mdiPencilOutline,
   mdiShieldSearch,
 } from "@mdi/js";
-import { type Directory, isExternal, removeRecord, setRecord, type User } from "../../api/access";
+import { type Directory, isExternal, isRole, removeRecord, setRecord, teamOf, type User } from "../../api/access";
+import { currentSession } from "../../api/session";
+import { prettyJson } from "../../lib/policy-text";
 import { link, navigate } from "../../lib/router";
 import { useGlobalRights } from "../../shell/global-rights";
 import { Button, LinkButton } from "../../ui/button";
@@ -16,7 +18,7 @@ import { Badge } from "../../ui/notice";
 import { toast, toastError } from "../../ui/toast";
 import { LimitsCard } from "../limits-card";
 import { KeysCard } from "./keys-card";
-import { Names } from "./shared";
+import { IAM_ONLY, InlinePolicies, Names, policyNames } from "./shared";
 import { UserDialog } from "./user-dialog";
 
 interface Props {
@@ -43,8 +45,10 @@ function Actions({ user, directory, reload }: Props) {
   const remove = () =>
     confirmAction(
       `Delete ${name}?`,
-      "The user's access keys are deleted too. Objects stay.",
-      "Delete user",
+      isRole(user)
+        ? "The role's sessions stop working. Objects stay."
+        : "The user's access keys are deleted too. Objects stay.",
+      isRole(user) ? "Delete role" : "Delete user",
       async () => {
         await removeRecord("user", name);
         toast(`Deleted ${name}`);
@@ -89,27 +93,42 @@ function Actions({ user, directory, reload }: Props) {
 
 export function UserPage(props: Props) {
   const { user, directory } = props;
-  const inherited = directory.groups
-    .filter(({ name }) => user.groups.includes(name))
-    .flatMap(({ policies }) => policies);
+  const inherited = directory.groups.filter(({ name }) => user.groups.includes(name)).flatMap(policyNames);
+  const takesSubjects = !currentSession().account && !teamOf(directory, user.name) && !isRole(user);
+  const readsPolicies = useGlobalRights().getPolicy;
   return (
     <Page
       title={user.name}
       crumbs={[{ text: "Users", href: link(["users"]) }]}
-      badges={<UserStatus user={user} />}
+      badges={
+        <>
+          {isRole(user) && <Badge tone="info">Role</Badge>}
+          <UserStatus user={user} />
+        </>
+      }
       actions={<Actions {...props} />}
     >
       <Card title="Permissions">
         <Facts
           facts={[
-            ["Policies", <Names key="own" names={user.policies} />],
-            ["Groups", <Names key="groups" names={user.groups} />],
+            ["Policies", <Names key="own" names={policyNames(user)} />],
+            !isRole(user) && ["Groups", <Names key="groups" names={user.groups} />],
             inherited.length > 0 && ["Policies from groups", <Names key="inherited" names={[...new Set(inherited)]} />],
-            ["Single sign-on subjects", <Names key="subjects" names={user.subjects ?? []} />],
+            takesSubjects && ["Single sign-on subjects", <Names key="subjects" names={user.subjects ?? []} />],
           ]}
         />
       </Card>
-      <KeysCard user={user.name} />
+      {readsPolicies && isRole(user) && (
+        <Card title="Trust policy" description={`Who can assume this role. ${IAM_ONLY}`}>
+          <pre>{prettyJson(user.trust)}</pre>
+        </Card>
+      )}
+      {readsPolicies && Object.keys(user.inline ?? {}).length > 0 && (
+        <Card title="Inline policies" description={IAM_ONLY}>
+          <InlinePolicies of={user.inline ?? {}} />
+        </Card>
+      )}
+      {!isRole(user) && <KeysCard user={user.name} />}
       <LimitsCard kind="user" name={user.name} />
     </Page>
   );

@@ -1,5 +1,5 @@
 import { mdiAccountOutline, mdiPlus } from "@mdi/js";
-import { getDirectory } from "../../api/access";
+import { getDirectory, isRole } from "../../api/access";
 import { navigate, type Route } from "../../lib/router";
 import { useLoad } from "../../lib/use-load";
 import { useGlobalRights } from "../../shell/global-rights";
@@ -9,8 +9,9 @@ import { openDialog } from "../../ui/dialog";
 import { EntryLink } from "../../ui/entry-link";
 import { Card, Page } from "../../ui/layout";
 import { NamedList } from "../../ui/named-list";
+import { Badge } from "../../ui/notice";
 import { Empty, Loaded } from "../../ui/states";
-import { Names, userLink } from "./shared";
+import { Names, policyNames, userLink } from "./shared";
 import { UserDialog } from "./user-dialog";
 import { UserPage, UserStatus } from "./user-page";
 
@@ -51,9 +52,14 @@ export function UsersPage({ route }: { route: Route }) {
                 {
                   title: "Name",
                   kind: "main",
-                  cell: (user) => <EntryLink href={userLink(user.name)} icon={mdiAccountOutline} name={user.name} />,
+                  cell: (user) => (
+                    <div class="row marked">
+                      <EntryLink href={userLink(user.name)} icon={mdiAccountOutline} name={user.name} />
+                      {isRole(user) && <Badge tone="info">Role</Badge>}
+                    </div>
+                  ),
                 },
-                { title: "Policies", optional: true, cell: (user) => <Names names={user.policies} /> },
+                { title: "Policies", optional: true, cell: (user) => <Names names={policyNames(user)} /> },
                 { title: "Groups", optional: true, cell: (user) => <Names names={user.groups} /> },
                 { title: "Keys", kind: "number", cell: (user) => keys.filter((key) => key.user === user.name).length },
                 { title: "Status", cell: (user) => <UserStatus user={user} /> },

@@ -1,7 +1,6 @@
-import type { Explanation } from "../../api/access";
+import { type Directory, type Explanation, qualifyPolicy, teamOf } from "../../api/access";
 import { prettyJson } from "../../lib/policy-text";
 import { link } from "../../lib/router";
-import { useGlobalRights } from "../../shell/global-rights";
 import { Notice } from "../../ui/notice";
 import { policyLink } from "./shared";
 
@@ -15,14 +14,27 @@ const REASONS: Record<Explanation["reason"], string> = {
   acl: "An ACL grants it.",
 };
 
-/** The decision on a request, and the statement that made it. */
-export function Verdict({ explanation }: { explanation: Explanation }) {
+/** An inline policy has no page of its own, although a stored one can have its name. */
+function hrefOf({ kind, name, group }: NonNullable<Explanation["policy"]>, user: string, directory?: Directory) {
+  if (kind === "bucket") return link(["buckets", name, "access"]);
+  if (!directory) return undefined;
+  const groupName = [teamOf(directory, user), group].filter(Boolean).join("/");
+  const holder = group
+    ? directory.groups.find((one) => one.name === groupName)
+    : directory.users.find((one) => one.name === user);
+  return Object.hasOwn(holder?.inline ?? {}, name) ? undefined : policyLink(qualifyPolicy(directory, user, name));
+}
+
+interface Props {
+  explanation: Explanation;
+  user: string;
+  directory: Directory | undefined;
+}
+
+/** The decision on a request of `user`, and the statement that made it. */
+export function Verdict({ explanation, user, directory }: Props) {
   const { allowed, reason, policy, statement, statement_number } = explanation;
-  const may = useGlobalRights();
-  const href =
-    policy?.kind === "bucket"
-      ? link(["buckets", policy.name, "access"])
-      : may.listUsers && policyLink(policy?.name ?? "");
+  const href = policy && hrefOf(policy, user, directory);
   return (
     <>
       <Notice tone={allowed ? "good" : "bad"}>

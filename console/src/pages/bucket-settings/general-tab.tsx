@@ -103,7 +103,7 @@ export function GeneralTab(props: BucketProps) {
   return (
     <div class="stack">
       {props.usage && <QuotaCard of={props.usage} reload={props.reload} />}
-      {may.getQuota && <LimitsCard kind="bucket" name={bucket} />}
+      {may.getQuota && !state.isForeign && <LimitsCard kind="bucket" name={bucket} />}
       {state.may.listUploads && <UploadsCard {...props} />}
       {state.may.getVersioning && <VersioningCard {...props} />}
       {state.may.getLock && <LockCard {...props} />}

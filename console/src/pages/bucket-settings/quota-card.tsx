@@ -1,35 +1,43 @@
 import { useState } from "preact/hooks";
+import { hasStatus, messageOf } from "../../api/errors";
 import { type BucketUsage, getUsage, type Quota, setQuota } from "../../api/usage";
 import { formatBytes, formatCount } from "../../lib/format";
 import { useConflictCheck } from "../../lib/merge";
 import { useGlobalRights } from "../../shell/global-rights";
 import { Button } from "../../ui/button";
 import { FormDialog, openDialog } from "../../ui/dialog";
-import { SelectField, TextField } from "../../ui/fields";
+import { FieldError, TextField } from "../../ui/fields";
 import { Card, Facts } from "../../ui/layout";
+import { useSizeField } from "../../ui/size-field";
 import { toast } from "../../ui/toast";
 import { HOLDERS, QuotaMeter } from "../buckets/usage";
 
-const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
-const DEFAULT_UNIT = "GiB";
 const PENDING = {
   counting: "The existing objects are being counted. This happens once after the upgrade.",
   upgrade_pending: "Available once every host has been upgraded.",
   unavailable: "A key range of this bucket is unavailable.",
 };
 
-const bytesOf = (unit: string) => 1024 ** UNITS.indexOf(unit);
+const SIZE = "Maximum size";
+
+/** The total of an account refuses a size that is too large, or none. */
+function throwAtSize(error: unknown): never {
+  const message = messageOf(error);
+  if (!hasStatus(error, 409) || !message.includes("the account")) throw error;
+  throw new FieldError(
+    SIZE,
+    message.replace(/(\d+) bytes/, (_, bytes) => formatBytes(Number(bytes))),
+  );
+}
 
 function QuotaDialog({ bucket, quota, onSaved }: { bucket: string; quota: Quota; onSaved: () => void }) {
   const { bytes, objects } = quota;
-  // The largest unit that gives a whole number, so that saving does not round the limit.
-  const [unit, setUnit] = useState((bytes && UNITS.findLast((one) => bytes % bytesOf(one) === 0)) || DEFAULT_UNIT);
-  const [size, setSize] = useState(bytes ? `${bytes / bytesOf(unit)}` : "");
+  const size = useSizeField(SIZE, bytes);
   const [count, setCount] = useState(`${objects ?? ""}`);
   const checkConflicts = useConflictCheck();
   const submit = async () => {
     const typed: Quota = {
-      bytes: size ? Math.round(Number(size) * bytesOf(unit)) : null,
+      bytes: size.bytes,
       objects: count ? Number(count) : null,
     };
     const current = (await getUsage(bucket))?.quota ?? quota;
@@ -39,24 +47,15 @@ function QuotaDialog({ bucket, quota, onSaved }: { bucket: string; quota: Quota;
         .filter((name) => current[name] !== quota[name] && current[name] !== typed[name])
         .map((name) => `the limit on ${name} is now ${current[name]?.toLocaleString() ?? "not set"}`),
     );
-    await setQuota(bucket, { ...current, ...Object.fromEntries(edited.map((name) => [name, typed[name]])) });
+    await setQuota(bucket, { ...current, ...Object.fromEntries(edited.map((name) => [name, typed[name]])) }).catch(
+      throwAtSize,
+    );
     toast("Quota saved");
     onSaved();
   };
   return (
     <FormDialog title="Edit quota" submit="Save" onSubmit={submit}>
-      <div class="columns">
-        <TextField
-          label="Maximum size"
-          type="number"
-          min={0}
-          step="any"
-          placeholder="No limit"
-          value={size}
-          onChange={setSize}
-        />
-        <SelectField label="Unit" options={UNITS.map((one) => [one, one])} value={unit} onChange={setUnit} />
-      </div>
+      {size.field}
       <TextField
         label="Maximum number of objects"
         type="number"

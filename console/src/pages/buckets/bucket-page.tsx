@@ -21,10 +21,10 @@ import { quotaFill, usageLine } from "./usage";
 
 const USAGE_POLL_MS = 3000;
 
-function settingsTabs({ may }: BucketState, global: GlobalRights, hasQuota: boolean) {
+function settingsTabs({ may, isForeign }: BucketState, global: GlobalRights, hasQuota: boolean) {
   return [
     { path: "access", text: "Access", Tab: AccessTab, offered: may.getPolicy || may.getBlock },
-    { path: "snapshots", text: "Snapshots", Tab: SnapshotsTab, offered: global.listSnapshots },
+    { path: "snapshots", text: "Snapshots", Tab: SnapshotsTab, offered: global.listSnapshots && !isForeign },
     { path: "replication", text: "Replication", Tab: ReplicationTab, offered: global.administer },
     { path: "lifecycle", text: "Lifecycle", Tab: LifecycleTab, offered: may.getLifecycle },
     { path: "cors", text: "CORS", Tab: CorsTab, offered: may.getCors },
@@ -45,7 +45,11 @@ interface Props extends Omit<BucketProps, "usage"> {
 }
 
 export function BucketPage({ bucket, state, reload, tab, query }: Props) {
-  const usage = useLoad((signal) => getUsage(bucket, signal), [], USAGE_POLL_MS);
+  const usage = useLoad(
+    async (signal) => (state.isForeign ? null : getUsage(bucket, signal)),
+    [state.isForeign],
+    USAGE_POLL_MS,
+  );
   const reloadAll = () => {
     reload();
     usage.reload();
@@ -54,7 +58,7 @@ export function BucketPage({ bucket, state, reload, tab, query }: Props) {
   const tabs = settingsTabs(
     state,
     global,
-    global.setQuota || Boolean(usage.data && quotaFill(usage.data) !== undefined),
+    (global.setQuota && !state.isForeign) || Boolean(usage.data && quotaFill(usage.data) !== undefined),
   );
   const Tab = tabs.find(({ path }) => path === tab)?.Tab;
   if (tab && !Tab) return <NotFound />;
@@ -67,7 +71,7 @@ export function BucketPage({ bucket, state, reload, tab, query }: Props) {
       crumbs={[BUCKETS_CRUMB]}
       badges={
         <>
-          <Marks public_by={state.publicBy} versioned={state.versioning === "Enabled"} />
+          <Marks account={state.account} public_by={state.publicBy} versioned={state.versioning === "Enabled"} />
           {state.lock && <Badge tone="info">Object lock</Badge>}
         </>
       }

@@ -2,6 +2,7 @@
 import { type BucketMarks, getMarks, getVersioning, type Versioning } from "../../api/buckets";
 import { type BucketLock, getBucketLock } from "../../api/object-lock";
 import { askRights, type Rights } from "../../api/permissions";
+import { currentSession } from "../../api/session";
 import { isAlias, resolveAlias, type SnapshotRef } from "../../api/snapshots";
 import type { BucketUsage } from "../../api/usage";
 
@@ -40,6 +41,9 @@ export interface BucketState {
   versioning: Versioning | undefined;
   lock: BucketLock | undefined;
   publicBy: BucketMarks["public_by"];
+  account: BucketMarks["account"];
+  /** A team has opened a bucket of another account. Its admin actions do not apply there. */
+  isForeign: boolean;
   /** Set if the bucket is the alias of a snapshot. */
   snapshot: SnapshotRef | undefined;
 }
@@ -58,7 +62,10 @@ export async function loadBucketState(bucket: string, signal: AbortSignal): Prom
   const [versioning, lock, marks] = await Promise.all([
     may.getVersioning ? getVersioning(bucket, signal) : undefined,
     may.getLock ? getBucketLock(bucket, signal) : undefined,
-    may.getPolicyStatus ? getMarks([bucket], signal) : undefined,
+    snapshot ? undefined : getMarks([bucket], signal),
   ]);
-  return { may, versioning, lock, publicBy: marks?.get(bucket)?.public_by, snapshot };
+  const { public_by, account } = marks?.get(bucket) ?? {};
+  const team = currentSession().account;
+  const isForeign = Boolean(team) && account !== team;
+  return { may, versioning, lock, publicBy: public_by, account, isForeign, snapshot };
 }

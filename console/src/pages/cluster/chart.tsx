@@ -1,26 +1,32 @@
-// A live line chart, drawn by uPlot.
+// A line chart over time, drawn by uPlot.
 import "uplot/dist/uPlot.min.css";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import { useStore } from "../../lib/store";
 import { theme } from "../../lib/theme";
-import type { Point } from "./rates";
 
-export interface ChartSpec {
+/** null is a gap in the line. */
+type Point<Field extends string> = Record<Field, number | null> & { seconds: number };
+
+export interface ChartSpec<Field extends string> {
   title: string;
   /** `color` names a token of styles/tokens.css. */
-  series: { label: string; field: keyof Point; color: "accent" | "info" | "warn" | "bad" }[];
+  series: { label: string; field: Field; color: "accent" | "info" | "warn" | "bad" }[];
   format: (value: number) => string;
   /** The least height of the axis, so that an idle server does not magnify noise. */
   floor: number;
   /** Ticks at powers of two, for bytes. */
   binary?: boolean;
+  /** Each point is a day, at midnight in UTC. */
+  daily?: boolean;
 }
 
 const HEIGHT_PX = 150;
 const SECONDS_MIN = 60;
+const DAY_SECONDS = 86_400;
 const POWERS_OF_TWO = Array.from({ length: 50 }, (_, exponent) => 2 ** exponent);
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium", hourCycle: "h23" });
+const calendar = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", timeZone: "UTC" });
 
 /** A canvas cannot use CSS variables, so the browser resolves them on an element. */
 function resolveColor(element: HTMLElement, token: string): string {
@@ -29,7 +35,7 @@ function resolveColor(element: HTMLElement, token: string): string {
 }
 
 function optionsFor(
-  spec: ChartSpec,
+  spec: ChartSpec<string>,
   element: HTMLElement,
   onHover: (index: number | undefined) => void,
 ): uPlot.Options {
@@ -44,7 +50,9 @@ function optionsFor(
     cursor: { y: false, drag: { x: false, y: false } },
     hooks: { setCursor: [(plot) => onHover(plot.cursor.idx ?? undefined)] },
     scales: {
-      x: { range: (_, min, max) => [Math.min(min, max - SECONDS_MIN), max] },
+      x: spec.daily
+        ? { time: false, range: (_, min, max) => [min, Math.max(max, min + DAY_SECONDS)] }
+        : { range: (_, min, max) => [Math.min(min, max - SECONDS_MIN), max] },
       y: { range: (_, _min, max) => [0, Math.max(spec.floor, 1.1 * max)] },
     },
     axes: [
@@ -53,7 +61,8 @@ function optionsFor(
         size: 26,
         space: 90,
         grid: { show: false },
-        values: (_, ticks) => ticks.map((tick) => clock.format(tick * 1000)),
+        values: (_, ticks) => ticks.map((tick) => (spec.daily ? calendar : clock).format(tick * 1000)),
+        ...(spec.daily && { incrs: [1, 2, 7, 14, 28].map((days) => days * DAY_SECONDS) }),
       },
       {
         ...axis,
@@ -67,13 +76,14 @@ function optionsFor(
       {},
       ...spec.series.map(({ color }) => {
         const stroke = resolveColor(element, color);
-        return { stroke, width: 2, fill: stroke.replace(")", ", 0.08)"), points: { show: false } };
+        // A day between two gaps has no line.
+        return { stroke, width: 2, fill: stroke.replace(")", ", 0.08)"), points: { show: Boolean(spec.daily) } };
       }),
     ],
   };
 }
 
-export function Chart({ spec, points }: { spec: ChartSpec; points: Point[] }) {
+export function Chart<Field extends string>({ spec, points }: { spec: ChartSpec<Field>; points: Point<Field>[] }) {
   const container = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(undefined);
   const [hovered, setHovered] = useState<number>();
@@ -102,11 +112,12 @@ export function Chart({ spec, points }: { spec: ChartSpec; points: Point[] }) {
     <section class="card chart" aria-label={spec.title}>
       <div class="row">
         <h3 class="grow">{spec.title}</h3>
+        {spec.daily && shown && <span class="hint">{calendar.format(shown.seconds * 1000)}</span>}
         {spec.series.map(({ label, field, color }) => {
           const value = shown?.[field] ?? null;
           return (
             <span key={label} class={`legend ${color}`}>
-              {label} <strong>{value === null ? "–" : spec.format(value)}</strong>
+              {label} <strong>{value === null ? (spec.daily ? "not measured" : "–") : spec.format(value)}</strong>
             </span>
           );
         })}

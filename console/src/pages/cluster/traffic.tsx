@@ -9,7 +9,7 @@ import { SelectField } from "../../ui/fields";
 import { ErrorNotice } from "../../ui/notice";
 import { Chart, type ChartSpec } from "./chart";
 import { Ranking } from "./ranking";
-import { pointsOf, withHistory, withSample } from "./rates";
+import { type Point, pointsOf, withHistory, withSample } from "./rates";
 import { LiveTrace } from "./trace";
 
 const POLL_MS = 2000;
@@ -18,13 +18,13 @@ const HISTORY_POLL_MS = 60_000;
 const decimal = (value: number) => value.toLocaleString(undefined, { maximumFractionDigits: value < 10 ? 2 : 0 });
 const perSecond = (value: number) => `${decimal(value)}/s`;
 
-const REQUESTS: ChartSpec = {
+const REQUESTS: ChartSpec<keyof Point> = {
   title: "Requests",
   format: perSecond,
   floor: 2,
   series: [{ label: "All", field: "requests", color: "accent" }],
 };
-const CHARTS: ChartSpec[] = [
+const CHARTS: ChartSpec<keyof Point>[] = [
   REQUESTS,
   {
     title: "Throughput",

@@ -1,5 +1,6 @@
 import { mdiDeleteOutline, mdiPencilOutline, mdiPlus } from "@mdi/js";
 import { useState } from "preact/hooks";
+import { currentSession } from "../../api/session";
 import { removeSchedule, type Schedule, setSchedule } from "../../api/snapshots";
 import { exactUnit, formatCount, TIME_UNITS } from "../../lib/format";
 import { useGlobalRights } from "../../shell/global-rights";
@@ -103,7 +104,8 @@ function describe({ interval_seconds, keep, lock_seconds }: Schedule): string {
 export function SchedulesCard(props: Props) {
   const { bucket, schedules, onChange } = props;
   const may = useGlobalRights();
-  const mayEdit = may.createSnapshot && may.deleteSnapshot;
+  // The snapshots of a schedule are not checked against the quota of an account, so only the operator sets one.
+  const mayEdit = may.createSnapshot && may.deleteSnapshot && !currentSession().account;
   const actions = (schedule: Schedule) => (
     <Menu
       label={`Actions for schedule ${schedule.name}`}

@@ -313,13 +313,25 @@ int admin_key(struct admin_run *run)
     return status;
 }
 
+static int show_warnings(const json_t *answer, FILE *out)
+{
+    const json_t *warnings = json_object_get(answer, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *warning = json_string_value(json_array_get(warnings, i));
+        fputs("warning: ", out);
+        admin_print_text(out, warning != NULL ? warning : "");
+        fputc('\n', out);
+    }
+    return 0;
+}
+
 static int set_policy(struct admin_run *run, const char *url)
 {
     AUTO_VALUE(bytes) text = {0};
     if (!read_policy(run->words[3], &text))
         return ADMIN_CARE;
     run->body = bytes_slice(&text);
-    int status = admin_post(run, url, admin_print_nothing);
+    int status = admin_post(run, url, show_warnings);
     run->body = slice_of(NULL, 0);
     return status;
 }

@@ -11,6 +11,7 @@ shale_module(gateway_auth
             directory.c directory_names.c directory_query.c identity_claims.c userinfo.c
             directory_keys.c directory_match.c site_key.c scrape_token.c
             access_edit.c access_edit_buckets.c access_edit_keys.c access_edit_records.c
+            policy_warnings.c review.c review_bucket.c review_rights.c
             rate_check.c access_cache.c access_records.c
             access_edit_accounts.c account.c budget.c role.c
     USES http_client PkgConfig::CRYPTO PkgConfig::ICU PkgConfig::JANSSON PkgConfig::LDAP

@@ -6,6 +6,7 @@
 #include "gateway/budget.h"
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
+#include "gateway/policy_warnings.h"
 #include "meta/quota.h"
 #include "meta/rate_limits.h"
 #include "s3/json_fields.h"
@@ -268,7 +269,11 @@ enum err access_account_change(struct access_editor *editor, const struct accoun
         return access_refuse(editor, ERR_INVALID,
                              "invalid name of an account: expected " ACCOUNT_NAME_RULE
                              ", other than '" DEFAULT_ACCOUNT_NAME "'");
+    uint32_t write_count = editor->write_count;
     TRY(edit_account(editor, change->name, apply_change, change));
+    if (editor->write_count > write_count)
+        policy_log_part_warnings(json_object_get(change->settings, "ceiling"), false, "account",
+                                 change->name);
     TRY(access_account_find(editor, change->name, &team));
     return budget_provide(editor->io, editor->meta, &team);
 }

@@ -1,12 +1,10 @@
 /* See gateway/policy_submit.h. */
 #include "gateway/policy_submit.h"
 
-#include "base/log.h"
 #include "context.h"
 #include "gateway/account.h"
 #include "gateway/cluster_dialect.h"
-#include "s3/minio_policy.h"
-#include "s3/statement.h"
+#include "gateway/policy_warnings.h"
 
 enum err policy_rules_find(struct io *io, struct meta_client *meta, bool is_of_team,
                            struct policy_rules *out_rules)
@@ -52,15 +50,6 @@ enum s3_error policy_submit(struct io *io, struct meta_client *meta, bool is_of_
 
 void policy_log_differences(const struct s3_policy *policy, bool of_bucket, struct slice name)
 {
-    enum { LINES_MAX = 16 };
-    struct slice text = s3_policy_text(policy);
-    if (!s3_policy_is_of_minio(text))
-        return;
-    json_auto_t *document = json_loadb((const char *)text.data, text.bytes, 0, NULL);
-    json_auto_t *notes = json_array();
-    json_decref(minio_policy_translate(
-        document, of_bucket ? MINIO_POLICY_OF_BUCKET : MINIO_POLICY_OF_IDENTITY, notes, NULL));
-    for (size_t i = 0; i < json_array_size(notes) && i < LINES_MAX; i++)
-        log_warn("gateway: in a policy of MinIO's dialect, %s %s=%.*s", statement_text(notes, i),
-                 of_bucket ? "bucket" : "policy", SLICE_PRINT(name));
+    json_auto_t *warnings = policy_warnings(policy, of_bucket);
+    policy_log_warnings(warnings, of_bucket ? "bucket" : "policy", name);
 }

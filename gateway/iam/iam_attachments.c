@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "gateway/permissions.h"
+#include "gateway/policy_warnings.h"
 #include "s3/json_fields.h"
 #include "s3/statement.h"
 
@@ -163,8 +164,11 @@ enum s3_error iam_put_inline(struct iam_call *call)
     json_auto_t *document = NULL;
     TRY(read_name(call, &name));
     TRY(iam_read_document(call, "PolicyDocument", false, INLINE_BYTES_MAX, &document));
-    return iam_change(call, &call->subject, (struct record_change){0}, set_inline,
-                      &(struct inline_policy){name, document});
+    TRY(iam_change(call, &call->subject, (struct record_change){0}, set_inline,
+                   &(struct inline_policy){name, document}));
+    policy_log_part_warnings(document, false, IAM_WORDS[call->type].noun,
+                             slice_of_text(call->subject.stored));
+    return S3_OK;
 }
 
 enum s3_error iam_delete_inline(struct iam_call *call)

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "gateway/permissions.h"
+#include "gateway/policy_warnings.h"
 #include "role.h"
 #include "s3/json_fields.h"
 #include "s3/statement.h"
@@ -130,6 +131,8 @@ enum s3_error iam_create(struct iam_call *call)
         TRY(read_role_fields(call, fields));
     }
     TRY(iam_change(call, entity, (struct record_change){0}, set_fields, fields));
+    policy_log_part_warnings(json_object_get(fields, "trust"), true, "role",
+                             slice_of_text(entity->stored));
     return iam_get(call);
 }
 
@@ -152,7 +155,10 @@ enum s3_error iam_update_trust(struct iam_call *call)
 {
     json_auto_t *fields = json_object();
     TRY(read_trust(call, "PolicyDocument", fields));
-    return iam_change(call, &call->subject, (struct record_change){0}, set_fields, fields);
+    TRY(iam_change(call, &call->subject, (struct record_change){0}, set_fields, fields));
+    policy_log_part_warnings(json_object_get(fields, "trust"), true, "role",
+                             slice_of_text(call->subject.stored));
+    return S3_OK;
 }
 
 /* --- deleting --- */

@@ -2,6 +2,7 @@
 #include "bucket_request.h"
 #include "gateway/account.h"
 #include "gateway/policy_submit.h"
+#include "gateway/policy_warnings.h"
 #include "operations.h"
 #include "text_body.h"
 
@@ -16,6 +17,6 @@ enum s3_error op_put_bucket_policy(struct io *io, struct context *context)
                       !account_owns(&DEFAULT_ACCOUNT, &context->bucket), document,
                       slice_of_text(context->bucket.name), &context->failure, &policy));
     TRY(bucket_request_configure(io, context, BUCKET_CONFIG_POLICY, s3_policy_text(policy)));
-    policy_log_differences(policy, true, slice_of_text(context->bucket.name));
+    policy_log_bucket_warnings(io, context->gateway->options.meta, &context->bucket, policy);
     return context_respond_empty(io, context, 204);
 }

@@ -10,6 +10,7 @@ shale_library(s3
             lock.c name.c payload.c policy.c policy_action.c policy_admin.c policy_condition.c
             policy_key.c policy_match.c policy_operation.c policy_parse.c policy_prefixes.c
             policy_dialect.c policy_kms.c policy_service.c json_footprint.c
+            policy_futile.c policy_survey.c
             minio_action.c minio_condition.c minio_policy.c minio_resource.c statement.c
             policy_principal.c policy_resource.c post_policy.c post_request.c range.c request.c
             route.c session.c signer.c sigv4.c sse.c tagging.c uri.c web_claims.c web_token.c
@@ -23,6 +24,6 @@ shale_library(s3
             s3/session.h s3/signer.h s3/sigv4.h s3/sse.h s3/tagging.h s3/uri.h s3/web_claims.h
             s3/web_token.h s3/policy_service.h s3/replication.h s3/website.h s3/xml.h
             s3/minio_policy.h s3/minio_request.h s3/policy_dialect.h s3/statement.h
-            s3/address.h
+            s3/address.h s3/policy_futile.h s3/policy_survey.h
     USES PkgConfig::CJOSE PkgConfig::CRYPTO PkgConfig::JANSSON PkgConfig::XML2 PkgConfig::XXHASH
     EXPORTS base)

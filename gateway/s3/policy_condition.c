@@ -455,6 +455,12 @@ static bool is_uncertain(struct slice key, json_t *values, bool variables,
     return is_claim(key) && question->is_unknown(question->caller, key);
 }
 
+static bool holds_without_value(const struct condition *condition)
+{
+    return condition->if_exists || condition->quantifier == ALL_VALUES ||
+           (condition->comparison->negated && condition->quantifier == SINGLE);
+}
+
 static bool holds_as_sent(const struct condition *condition, struct slice key, json_t *values,
                           bool variables, const struct s3_policy_question *question)
 {
@@ -469,8 +475,7 @@ static bool holds_as_sent(const struct condition *condition, struct slice key, j
         return false;
     }
     if (!exists)
-        return condition->if_exists || condition->quantifier == ALL_VALUES ||
-               (condition->comparison->negated && condition->quantifier == SINGLE);
+        return holds_without_value(condition);
     bool one = false;
     bool all = true;
     for (uint32_t i = 0; question->value(question->context, key, i, &value); i++) {
@@ -559,6 +564,31 @@ static bool other_address_restricts(const struct condition *condition, struct sl
     return false;
 }
 
+static bool has_open_variable(json_t *values, const struct s3_policy_question *question)
+{
+    for (size_t i = 0; i < policy_list_count(values); i++) {
+        json_t *value = policy_list_at(values, i);
+        if (json_is_string(value) && policy_has_open_variable(json_text_string(value), question))
+            return true;
+    }
+    return false;
+}
+
+/* Whether a value that begins with `start` could fit. */
+static bool extension_fits(const struct comparison *comparison, json_t *values, struct slice start)
+{
+    char number[NUMBER_CHARS_MAX];
+    if (start.bytes == 0 || comparison->any_case ||
+        (comparison->kind != TEXT && comparison->kind != PATTERN))
+        return true;
+    for (size_t i = 0; i < policy_list_count(values); i++) {
+        struct slice text = text_of(policy_list_at(values, i), number);
+        if (slice_find(text, '$') < text.bytes || policy_matches_extension(text, start))
+            return true;
+    }
+    return false;
+}
+
 static bool holds(const struct condition *condition, const char *name, json_t *values, bool denies,
                   bool variables, const struct s3_policy_question *question)
 {
@@ -567,6 +597,14 @@ static bool holds(const struct condition *condition, const char *name, json_t *v
     const struct s3_policy_key *known = question->any_request ? s3_policy_key_find(key) : NULL;
     if (known != NULL && known->group != S3_KEYS_GLOBAL)
         return !denies; /* the caller chooses the value */
+    enum policy_reach reach = policy_reach(question, denies);
+    struct slice start;
+    if (reach != POLICY_THIS_REQUEST && policy_value_is_open(key, question, &start))
+        return extension_fits(condition->comparison, values, start)
+                   ? reach == POLICY_SOME_REQUEST
+                   : condition->comparison->negated;
+    if (reach != POLICY_THIS_REQUEST && variables && has_open_variable(values, question))
+        return reach == POLICY_SOME_REQUEST;
     if (is_uncertain(key, values, variables, question))
         return denies;
     /* A statement about keys can have any condition key. One that has no meaning here must not make
@@ -608,6 +646,42 @@ bool policy_conditions_hold(const struct policy_statement *statement, bool varia
         }
     }
     return true;
+}
+
+static bool is_never_sent(const struct policy_statement *statement, struct slice name)
+{
+    const struct s3_policy_key *key = s3_policy_key_find(name);
+    if (key == NULL || key->source == S3_KEY_ABSENT)
+        return key != NULL;
+    if (key->group != S3_KEYS_LISTING || statement->not_actions)
+        return false;
+    for (size_t i = 0; i < policy_list_count(statement->actions); i++) {
+        if (policy_action_scope(json_text_string(policy_list_at(statement->actions, i))) !=
+            POLICY_ON_OBJECT)
+            return false;
+    }
+    return true;
+}
+
+const char *policy_conditions_find_futile(const struct policy_statement *statement)
+{
+    const char *name;
+    const char *key;
+    json_t *wanted;
+    json_t *values;
+    json_object_foreach(statement->conditions, name, wanted)
+    {
+        struct condition condition;
+        if (!parse_operator(slice_of_text(name), &condition) || holds_without_value(&condition) ||
+            condition.comparison->kind == ABSENCE)
+            continue;
+        json_object_foreach(wanted, key, values)
+        {
+            if (is_never_sent(statement, slice_of_text(key)))
+                return key;
+        }
+    }
+    return NULL;
 }
 
 /* Amazon S3 User Guide, "The meaning of public": ranges wider than these are. */

@@ -52,6 +52,17 @@ bool policy_matches(struct slice pattern, struct slice text, bool letter_case)
     return p == pattern.bytes;
 }
 
+bool policy_matches_extension(struct slice pattern, struct slice start)
+{
+    for (size_t i = 0; i < start.bytes && i < pattern.bytes; i++) {
+        if (pattern.data[i] == '*')
+            return true;
+        if (pattern.data[i] != '?' && !same(pattern.data[i], start.data[i], true))
+            return false;
+    }
+    return pattern.bytes > start.bytes;
+}
+
 static void append_literal(struct bytes *out, struct slice text)
 {
     for (size_t i = 0; i < text.bytes; i++) {
@@ -155,6 +166,19 @@ bool policy_is_uncertain(struct slice pattern, const struct s3_policy_question *
     while (question->is_unknown != NULL && take_variable(&pattern, &variable))
         if (is_uncertain(split_variable(variable, &fallback), question))
             return true;
+    return false;
+}
+
+bool policy_has_open_variable(struct slice pattern, const struct s3_policy_question *question)
+{
+    char lower[POLICY_KEY_BYTES_MAX];
+    struct slice variable;
+    struct slice unused;
+    while (take_variable(&pattern, &variable)) {
+        struct slice key = policy_key_normalize(split_variable(variable, &unused), lower);
+        if (key.bytes > 0 && policy_value_is_open(key, question, &unused))
+            return true;
+    }
     return false;
 }
 

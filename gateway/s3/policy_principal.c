@@ -163,31 +163,47 @@ bool policy_principals_are_everybody(json_t *principals)
     return false;
 }
 
+bool policy_principals_are_local(json_t *principals)
+{
+    json_t *lists[LIST_COUNT];
+    local_lists(principals, lists);
+    return lists[0] != NULL || lists[1] != NULL;
+}
+
+/* `may_match`: `own` is a pattern of a survey, and any caller that it stands for will do. */
+static bool is_named(struct slice own, struct slice name, bool may_match)
+{
+    return slice_equal(name, own) ||
+           (may_match && policy_matches(own, name, true) &&
+            !slice_starts_with(name, SLICE_LITERAL(STATEMENT_REMOVED_PREFIX)));
+}
+
 static bool is_session(struct slice role_and_name, const struct s3_policy_question *question,
-                       bool restricts)
+                       bool restricts, bool may_match)
 {
     size_t slash = slice_find(role_and_name, '/');
     if (question->role.bytes == 0 ||
-        !slice_equal(slice_first(role_and_name, slash), question->role))
+        !is_named(question->role, slice_first(role_and_name, slash), may_match))
         return false;
     if (question->session_name.bytes == 0)
         return restricts;
-    return slice_equal(slice_skip(role_and_name, slash + 1), question->session_name);
+    return is_named(question->session_name, slice_skip(role_and_name, slash + 1), may_match);
 }
 
 /* `restricts`: a match takes access away. A Deny of the account covers all its identities, but an
  * Allow only delegates to it: users still need a policy of their own. */
 static bool names_caller(struct slice text, const struct s3_policy_question *question,
-                         bool restricts)
+                         bool restricts, bool may_match)
 {
     if (has_resource_type(text, "assumed-role/"))
         return is_session(slice_skip(arn_resource(text), strlen("assumed-role/")), question,
-                          restricts);
+                          restricts, may_match);
+    bool is_delegated = question->is_delegated || slice_equal_text(question->user, S3_ANY_MEMBER);
     if (is_account(text) &&
-        (question->is_root || ((restricts || question->is_delegated) && question->user.bytes > 0)))
+        (question->is_root || ((restricts || is_delegated) && question->user.bytes > 0)))
         return true;
     struct slice name = principal_name(text);
-    return slice_equal(name, question->user) ||
+    return is_named(question->user, name, may_match && !is_account(text)) ||
            ((restricts || !question->key_only_restricts) &&
             slice_equal(name, question->access_key)) ||
            (has_resource_type(text, "role/") && slice_equal(name, question->role));
@@ -215,26 +231,45 @@ bool policy_principals_apply(const struct s3_policy *policy,
         return names_provider(statement->principals, question->provider) ||
                (statement->denies && policy_principals_are_everybody(statement->principals));
     bool restricts = statement->denies != statement->not_principals;
+    enum policy_reach reach = policy_reach(question, statement->denies);
+    bool may_match =
+        reach == (statement->not_principals ? POLICY_EVERY_REQUEST : POLICY_SOME_REQUEST);
     bool named = policy_principals_are_everybody(statement->principals);
     json_t *lists[LIST_COUNT];
     local_lists(statement->principals, lists);
     for (unsigned i = 0; i < LIST_COUNT; i++)
         for (size_t k = 0; !named && k < policy_list_count(lists[i]); k++) {
             struct slice text = json_text_string(policy_list_at(lists[i], k));
-            named = names_caller(text, question, restricts) &&
+            named = names_caller(text, question, restricts, may_match) &&
                     is_of_account(text, policy->knows_iam, question->owner, question->account);
         }
     return named != statement->not_principals;
 }
 
-/* --- removed users --- */
+/* --- the users that principals name --- */
 
-static bool names_user(struct slice text, struct slice user)
+static struct slice user_of(struct slice text)
 {
     if (!has_resource_type(text, "assumed-role/"))
-        return slice_equal(principal_name(text), user);
+        return principal_name(text);
     struct slice session = slice_skip(arn_resource(text), strlen("assumed-role/"));
-    return slice_equal(slice_first(session, slice_find(session, '/')), user);
+    return slice_first(session, slice_find(session, '/'));
+}
+
+void s3_policy_name_principals(const struct s3_policy *policy,
+                               void (*found)(void *context, struct slice name), void *context)
+{
+    for (uint32_t s = 0; s < policy->statement_count; s++) {
+        json_t *lists[LIST_COUNT];
+        local_lists(policy->statements[s].principals, lists);
+        for (unsigned i = 0; i < LIST_COUNT; i++) {
+            for (size_t k = 0; k < policy_list_count(lists[i]); k++) {
+                struct slice text = json_text_string(policy_list_at(lists[i], k));
+                if (!slice_equal_text(text, "*"))
+                    found(context, user_of(text));
+            }
+        }
+    }
 }
 
 void statement_remove_user(json_t *statement, const struct removed_user *user)
@@ -246,7 +281,7 @@ void statement_remove_user(json_t *statement, const struct removed_user *user)
         for (size_t k = 0; k < policy_list_count(lists[i]); k++) {
             json_t *principal = policy_list_at(lists[i], k);
             struct slice old = slice_of_text(json_string_value(principal));
-            if (!json_is_string(principal) || !names_user(old, user->name) ||
+            if (!json_is_string(principal) || !slice_equal(user_of(old), user->name) ||
                 !is_of_account(old, user->knows_iam, user->owner, user->account))
                 continue;
             /* Another account's policy must not become too long, which would stop the removal. */

@@ -4,6 +4,7 @@
 #include "s3/json_text.h"
 #include "s3/policy.h"
 #include "s3/policy_key.h"
+#include "s3/policy_survey.h"
 
 struct policy_statement {
     uint32_t index; /* in the document as it was written */
@@ -74,6 +75,15 @@ static inline json_t *policy_list_at(json_t *list, size_t index)
     return json_is_array(list) ? json_array_get(list, index) : list;
 }
 
+/* --- surveys (policy_survey.c) --- */
+
+/* For which of the question's requests a statement must hold in order to apply. */
+enum policy_reach { POLICY_THIS_REQUEST, POLICY_SOME_REQUEST, POLICY_EVERY_REQUEST };
+enum policy_reach policy_reach(const struct s3_policy_question *question, bool denies);
+/* Whether the requests of a survey differ in a normalized key. Its values start with *out_start. */
+bool policy_value_is_open(struct slice key, const struct s3_policy_question *question,
+                          struct slice *out_start);
+
 /* --- patterns: `*` any text, `?` one character (policy_match.c) --- */
 
 enum { POLICY_PATTERN_BYTES_MAX = 8 << 10 };
@@ -89,6 +99,12 @@ bool policy_expand(struct slice pattern, struct policy_reading reading,
 
 /* Whether a variable of `pattern` is a claim that cannot be filled in with certainty. */
 bool policy_is_uncertain(struct slice pattern, const struct s3_policy_question *question);
+
+/* Whether the requests of a survey differ in a variable of `pattern`. */
+bool policy_has_open_variable(struct slice pattern, const struct s3_policy_question *question);
+/* Whether the pattern matches some text that is longer than `start`, which is ASCII, and begins
+ * with it. */
+bool policy_matches_extension(struct slice pattern, struct slice start);
 
 /* Records the variables of `pattern` that are no condition keys. */
 void policy_variables_check(struct policy_parser *parser, struct slice pattern);
@@ -141,6 +157,8 @@ bool policy_admin_applies(const struct policy_statement *statement,
 enum s3_error policy_principals_check(struct policy_parser *parser, json_t *principals);
 /* Whether the element is the wildcard. */
 bool policy_principals_are_everybody(json_t *principals);
+/* Whether it has a type of principal from which a request to a bucket can come. */
+bool policy_principals_are_local(json_t *principals);
 /* Whether the statement applies to the caller. */
 bool policy_principals_apply(const struct s3_policy *policy,
                              const struct policy_statement *statement,
@@ -152,6 +170,8 @@ bool policy_principals_apply(const struct s3_policy *policy,
  * S3_MALFORMED_POLICY. */
 enum s3_error policy_resources_check(struct policy_parser *parser, json_t *resources,
                                      bool names_s3_action, unsigned *out_scope);
+/* All that the valid resources can match, as a set of POLICY_ON_*. */
+unsigned policy_resources_reach(json_t *resources);
 /* Whether the pattern `arn` can name resources of `service`; `out_resource` is its last field. */
 bool policy_resource_of_service(struct slice arn, const char *service, struct slice *out_resource);
 /* Whether the statement applies to the question's resource; `path` is BUCKET or BUCKET/KEY. */
@@ -167,6 +187,9 @@ enum s3_error policy_conditions_check(struct policy_parser *parser,
 /* All conditions of the statement hold, or it has none. */
 bool policy_conditions_hold(const struct policy_statement *statement, bool variables,
                             const struct s3_policy_question *question);
+/* The key of a condition that fails because no request with the statement's actions has that key;
+ * or NULL. */
+const char *policy_conditions_find_futile(const struct policy_statement *statement);
 /* One of them holds for some people or places only. */
 bool policy_conditions_narrow(json_t *conditions);
 

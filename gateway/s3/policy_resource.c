@@ -1,4 +1,5 @@
 /* Resource and NotResource (IAM User Guide, "IAM JSON policy elements: Resource"). */
+#include "base/compare.h"
 #include "policy_private.h"
 #include "s3/minio_request.h"
 
@@ -88,6 +89,25 @@ static unsigned scope_of(struct slice path)
     return is_open ? POLICY_ON_OBJECT | POLICY_ON_BUCKET : POLICY_ON_BUCKET;
 }
 
+unsigned policy_resources_reach(json_t *resources)
+{
+    enum { ANYTHING = POLICY_ON_SERVICE | POLICY_ON_BUCKET | POLICY_ON_OBJECT };
+    unsigned reach = 0;
+    for (size_t i = 0; i < policy_list_count(resources); i++) {
+        struct slice path = slice_of(NULL, 0);
+        enum resource_kind kind = classify(json_text_string(policy_list_at(resources, i)), &path);
+        if (kind != RESOURCE_BUCKETS)
+            reach |= kind == RESOURCE_S3_CONTROL ? POLICY_ON_SERVICE : 0;
+        else if (policy_matches(path, SLICE_LITERAL(""), true) || path.data[0] == '$')
+            reach |= ANYTHING;
+        else if (MIN(slice_find(path, '$'), slice_find(path, '?')) < slice_find(path, '/'))
+            reach |= POLICY_ON_BUCKET | POLICY_ON_OBJECT; /* either can stand for a slash */
+        else
+            reach |= scope_of(path);
+    }
+    return reach;
+}
+
 static bool names_bucket(struct slice path, struct slice bucket)
 {
     return policy_matches(slice_first(path, slice_find(path, '/')), bucket, true);
@@ -121,14 +141,21 @@ enum s3_error policy_resources_check(struct policy_parser *parser, json_t *resou
 }
 
 /* How the pattern must relate to the resource. */
-enum coverage { THIS_RESOURCE, SOME_OBJECT, EVERY_OBJECT };
+enum coverage {
+    THIS_RESOURCE,
+    SOME_OBJECT,     /* the pattern names the bucket */
+    POSSIBLE_OBJECT, /* a wildcard can also span the slash */
+    EVERY_OBJECT,
+};
 
-/* For the last two, `path` is "BUCKET/". */
+/* For all but the first, `path` is "BUCKET/". */
 static bool covers(struct slice pattern, struct slice path, enum coverage coverage)
 {
     switch (coverage) {
     case THIS_RESOURCE:
         break;
+    case POSSIBLE_OBJECT:
+        return policy_matches_extension(pattern, path);
     case SOME_OBJECT:
         if (slice_find(pattern, '/') < pattern.bytes)
             return names_bucket(pattern, slice_first(path, path.bytes - 1));
@@ -173,14 +200,23 @@ bool policy_resources_apply(const struct policy_statement *statement, bool varia
     enum coverage coverage = !question->any_key                              ? THIS_RESOURCE
                              : statement->denies == statement->not_resources ? SOME_OBJECT
                                                                              : EVERY_OBJECT;
+    enum policy_reach reach = policy_reach(question, statement->denies);
+    bool may_match = (reach == POLICY_SOME_REQUEST) != statement->not_resources;
+    if (reach != POLICY_THIS_REQUEST && question->key.bytes > 0) {
+        coverage = may_match ? POSSIBLE_OBJECT : EVERY_OBJECT;
+        path = slice_first(path, question->bucket.bytes + 1);
+    }
     for (size_t i = 0; i < policy_list_count(statement->resources); i++) {
         struct slice pattern = json_text_string(policy_list_at(statement->resources, i));
         if (question->arn.bytes == 0 && classify(pattern, &pattern) != RESOURCE_BUCKETS)
             continue;
-        if (variables && policy_is_uncertain(pattern, question)) {
-            if (statement->denies == statement->not_resources)
+        bool is_open = variables && reach != POLICY_THIS_REQUEST &&
+                       policy_has_open_variable(pattern, question);
+        if (is_open || (variables && policy_is_uncertain(pattern, question))) {
+            if (is_open ? !may_match : statement->denies == statement->not_resources)
                 continue;
-            /* A match restricts, so the pattern stands for all that it could become. */
+            /* A match restricts, or is what a survey looks for, so the pattern stands for all that
+             * it could become. */
             bytes_clear(&filled);
             bytes_append(&filled, slice_first(pattern, slice_find(pattern, '$')));
             bytes_append_byte(&filled, '*');
@@ -192,7 +228,7 @@ bool policy_resources_apply(const struct policy_statement *statement, bool varia
             pattern = bytes_slice(&filled);
         }
         if (covers(pattern, question->arn.bytes > 0 ? question->arn : path, coverage) ||
-            (statement->denies != statement->not_resources &&
+            (statement->denies != statement->not_resources && reach == POLICY_THIS_REQUEST &&
              covers_other_spelling(pattern, question)))
             return !statement->not_resources;
     }

@@ -11,6 +11,7 @@
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
+#include "gateway/policy_warnings.h"
 #include "meta/iterators.h"
 #include "meta/key_options.h"
 #include "node/credentials.h"
@@ -136,7 +137,13 @@ static enum err set_policy(struct access_editor *editor, const struct admin_call
 struct admin_result admin_set_policy(struct io *io, const struct admin_call *call)
 {
     struct access_editor editor = access_editor_of(io, node_gateway(call->node));
-    return admin_edited(&editor, set_policy(&editor, call), NULL);
+    enum err err = set_policy(&editor, call);
+    json_auto_t *warnings =
+        err == OK ? policy_warnings_find(io, call->meta, admin_query_text(call->query, "name"))
+                  : NULL;
+    json_auto_t *body =
+        json_array_size(warnings) > 0 ? json_pack("{s:O}", "warnings", warnings) : NULL;
+    return admin_edited(&editor, err, body);
 }
 
 struct admin_result admin_show_policy(struct io *io, const struct admin_call *call)

@@ -9,6 +9,7 @@
 #include "gateway/bucket.h"
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
+#include "gateway/policy_warnings.h"
 #include "gateway/target_definition.h"
 #include "kms/kms.h"
 #include "meta/bucket_lookup.h"
@@ -497,7 +498,7 @@ static enum err apply_setting(struct step_run *run)
     AUTO(s3_policy) policy = NULL;
     if (step->config == BUCKET_CONFIG_POLICY && step->value.bytes > 0) {
         TRY(prepare_policy(run, name_of(run), &policy));
-        policy_log_differences(policy, true, name_of(run));
+        policy_log_bucket_warnings(run->io, run->meta, &bucket, policy);
     }
     const struct setting_conflict *found = NULL;
     enum err err = bucket_configure(

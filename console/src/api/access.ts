@@ -118,13 +118,15 @@ export async function getPolicy(name: string, signal?: AbortSignal): Promise<str
   return readText(await request("GET", "admin/access/policy", { query: { name }, signal }));
 }
 
-/** The text is sent as typed, so that the server's errors name its lines. */
-export async function setPolicy(name: string, body: string): Promise<void> {
-  await request("POST", "admin/access/policy", {
+/** The text is sent as typed, so that the server's errors name its lines. Returns its warnings. */
+export async function setPolicy(name: string, body: string): Promise<string[]> {
+  const response = await request("POST", "admin/access/policy", {
     query: { name },
     body,
     headers: { "Content-Type": "application/json" },
   });
+  const { warnings = [] }: { warnings?: string[] } = JSON.parse(await readText(response));
+  return warnings;
 }
 
 export async function listKeys(user: string, signal?: AbortSignal): Promise<AccessKey[]> {

@@ -151,7 +151,7 @@ class Site:
         name = unique("user")
         text = text or (document(*statements) if statements else "")
         if text:
-            assert self.admin(f"/access/policy?name={name}", text) == (200, {})
+            assert self.admin(f"/access/policy?name={name}", text)[0] == 200
         assert self.admin(f"/access/user?name={name}&policies={name if text else ''}")[0] == 200
         pair = self.admin(f"/access/key?user={name}")[1]
         return Caller(self, pair["access_key"], pair["secret_key"], name=name)

@@ -66,7 +66,7 @@ def rights(caller, key="k", bucket=None):
 
 def store(site, text, name=None):
     name = name or unique("policy")
-    assert site.admin(f"/access/policy?name={name}", text) == (200, {})
+    assert site.admin(f"/access/policy?name={name}", text)[0] == 200
     return name
 
 

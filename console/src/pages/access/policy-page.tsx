@@ -26,6 +26,12 @@ const POLICIES = { text: "Policies", href: link(["policies"]) };
 const TEMPLATE_OPTIONS = Object.keys(POLICY_TEMPLATES).map((name) => [name, name] as const);
 const EDITOR_ROWS = 22;
 
+/** Its warnings stay until they are dismissed, also on the next page. */
+async function storePolicy(name: string, text: string): Promise<void> {
+  const warnings = await setPolicy(name, text);
+  if (warnings.length > 0) toast(`Warning: ${warnings.join(". Warning: ")}.`, "bad");
+}
+
 export function NewPolicyPage() {
   const [name, setName] = useState("");
   const [template, setTemplate] = useState(TEMPLATE_OPTIONS[0]?.[0] ?? "");
@@ -39,7 +45,7 @@ export function NewPolicyPage() {
   const submit = async () => {
     checkBucketIsNamed(text, "policy");
     checkUnused(name, (await getDirectory()).policies);
-    await setPolicy(name, text);
+    await storePolicy(name, text);
     toast("Policy created");
     navigate(policyLink(name), { force: true });
   };
@@ -73,7 +79,7 @@ export function NewPolicyPage() {
 function Editor({ name, loaded, mayEdit }: { name: string; loaded: string; mayEdit: boolean }) {
   const draft = usePolicyDraft(loaded, {
     read: () => getPolicy(name).then(readablePolicy, (error) => (hasStatus(error, 404) ? "" : Promise.reject(error))),
-    write: (text) => setPolicy(name, text),
+    write: (text) => storePolicy(name, text),
   });
   return (
     <Form

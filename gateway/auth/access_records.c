@@ -8,6 +8,7 @@
 #include "gateway/external_identity.h"
 #include "gateway/revocations.h"
 #include "s3/json_footprint.h"
+#include "s3/policy_dialect.h"
 
 #include <openssl/crypto.h>
 
@@ -300,9 +301,21 @@ enum s3_error permissions_find(struct io *io, struct context *context, const cha
 
 /* --- accounts; the name is the number, followed by the account's name --- */
 
+enum err record_policy_compile(struct cache *policies, const json_t *document,
+                               struct s3_policy **out_policy)
+{
+    AUTO_STRING text = json_dumps(document, JSON_COMPACT);
+    AUTO_STRING marked = mem_format("{" S3_POLICY_IAM_MARK "%s", text != NULL ? text + 1 : "");
+    return access_cache_policy(policies, slice_of_text(marked), slice_of(NULL, 0), out_policy) ==
+                   S3_OK
+               ? OK
+               : FAIL(ERR_CORRUPT, "cannot parse an inline policy or a ceiling");
+}
+
 static void release_account(void *argument)
 {
     struct account_record *record = argument;
+    s3_policy_unref(record->ceiling);
     json_decref(record->settings);
     mem_free(record);
 }
@@ -322,7 +335,12 @@ static enum s3_error load_account(struct io *io, struct context *context, struct
         TRY(s3_error_from(err == ERR_NOT_FOUND ? OK : err, "account"));
         bits |= account_public_access(view.is_unknown ? NULL : settings);
     } while (access_view_advance(&view));
+    const json_t *document = json_object_get(settings, "ceiling");
+    struct s3_policy *ceiling = NULL;
+    if (document != NULL)
+        TRY(s3_error_from(record_policy_compile(view.policies, document, &ceiling), "account"));
     struct account_record *record = mem_new(struct account_record);
+    record->ceiling = ceiling;
     record->head.bytes = sizeof *record + json_footprint(settings);
     record->settings = TAKE(settings);
     record->public_access = bits;

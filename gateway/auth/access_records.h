@@ -54,12 +54,17 @@ enum s3_error permissions_find(struct io *io, struct context *context, const cha
 /* What limits the buckets of an account. One that has been removed allows the least. */
 struct account_record {
     struct access_record_head head;
-    json_t *settings;      /* gateway/account.h; NULL: it has been removed */
-    uint8_t public_access; /* the bits that are set, or that a former state in force has */
+    json_t *settings;          /* gateway/account.h; NULL: it has been removed */
+    uint8_t public_access;     /* the bits that are set, or that a former state in force has */
+    struct s3_policy *ceiling; /* or NULL */
 };
 enum s3_error account_record_find(struct io *io, struct context *context,
                                   const struct account_id *account,
                                   const struct account_record **out_record);
+
+/* A policy that is part of a record. It has no mark, and always the meaning of IAM. */
+enum err record_policy_compile(struct cache *policies, const json_t *document,
+                               struct s3_policy **out_policy);
 
 /* Copy `word`, which fits, and end it with a NUL. */
 void copy_word(char *out, size_t out_bytes, struct slice word);

@@ -324,16 +324,79 @@ static enum err provide(struct io *io, struct meta_client *meta, const struct ho
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* The sums of sizes and quotas can exceed 64 bits. */
+static uint64_t part_of(uint64_t bytes, long double room, long double wanted)
+{
+    return room >= wanted ? bytes : room <= 0 ? 0 : (uint64_t)((long double)bytes * room / wanted);
+}
+
+static uint64_t unused_quota(const struct holding *holding)
+{
+    return holding->quota_bytes - MIN(holding->quota_bytes, holding->used_bytes);
+}
+
+/* Quotas from before a total was set or lowered would let the team go on above it. */
+static enum err shrink(struct io *io, const struct holdings *holdings, uint64_t total_bytes)
+{
+    long double room = (long double)total_bytes, used = 0, unused = 0;
+    for (uint32_t i = 0; i < holdings->count; i++) {
+        room -= (long double)holdings->of[i].held_bytes;
+        used += (long double)holdings->of[i].used_bytes;
+        unused += (long double)unused_quota(&holdings->of[i]);
+    }
+    for (uint32_t i = 0; i < holdings->count; i++) {
+        const struct holding *one = &holdings->of[i];
+        uint64_t fitting =
+            part_of(one->used_bytes, room, used) + part_of(unused_quota(one), room - used, unused);
+        struct quota_change change = {one->bucket.id, .sets_bytes = true,
+                                      .quota.bytes = MAX(fitting, UINT64_C(1))}; /* 0 is none */
+        enum err err = change.quota.bytes < one->quota_bytes
+                           ? meta_quota_put(io, holdings->meta, &change)
+                           : OK;
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+    }
+    return OK;
+}
+
+/* *out_has_provided: a bucket had no quota. */
+static enum err fit(struct io *io, struct meta_client *meta, const struct account_id *team,
+                    const json_t *account, bool *out_has_provided)
+{
+    AUTO_VALUE(holdings) holdings = {.meta = meta};
+    TRY(holdings_load(io, team, true, &holdings));
+    TRY(shrink(io, &holdings, number_of(account, "quota")));
+    for (uint32_t i = 0; i < holdings.count; i++) {
+        if (holdings.of[i].quota_bytes != 0)
+            continue;
+        TRY(provide(io, meta, &holdings.of[i], share_of(account)));
+        *out_has_provided = true;
+    }
+    return OK;
+}
+
 enum err budget_provide(struct io *io, struct meta_client *meta, const struct account_id *team)
 {
     json_auto_t *account = NULL;
-    AUTO_VALUE(holdings) holdings = {.meta = meta};
+    bool has_provided = false;
     TRY(account_load(io, meta, team, &account));
     if (number_of(account, "quota") != 0)
-        TRY(holdings_load(io, team, true, &holdings));
-    for (uint32_t i = 0; i < holdings.count; i++) {
-        if (holdings.of[i].quota_bytes == 0)
-            TRY(provide(io, meta, &holdings.of[i], share_of(account)));
+        TRY(fit(io, meta, team, account, &has_provided));
+    /* A bucket that has got its size as its quota can be too large for the total. */
+    return has_provided ? fit(io, meta, team, account, &has_provided) : OK;
+}
+
+enum err budget_has_own_quota(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                              bool *out_has)
+{
+    struct account_id team = account_of_owner(bucket->owner);
+    json_auto_t *account = NULL;
+    struct bucket_report report;
+    if (!bucket->has_quota || !account_is_team(&team)) {
+        *out_has = bucket->has_quota;
+        return OK;
     }
+    TRY(account_load(io, meta, &team, &account));
+    TRY(meta_bucket_usage_find(io, meta, bucket, &report));
+    *out_has = report.quota.objects != 0 || report.quota.bytes != share_of(account);
     return OK;
 }

@@ -3,6 +3,7 @@
 
 #include "access.h"
 #include "access_cache.h"
+#include "access_records.h"
 #include "caller.h"
 #include "gateway/forwarded.h"
 #include "gateway/permissions.h"
@@ -158,6 +159,32 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     return S3_OK;
 }
 
+/* A team cannot grant more than it may do itself, or it could evade its ceiling by sending its
+ * requests unsigned. *verdict is that of the caller's own ceiling, and can only get stricter. */
+static enum s3_error ask_owners_ceiling(const struct s3_policy_question *question, bool is_foreign,
+                                        enum s3_verdict *verdict)
+{
+    struct policy_values *values = question->context;
+    struct context *context = values->context;
+    if ((caller_is_known(context) && !is_foreign) || account_owns(&DEFAULT_ACCOUNT, values->bucket))
+        return S3_OK;
+    struct account_id team = account_of_owner(values->bucket->owner);
+    const struct account_record *account = NULL;
+    TRY(account_record_find(values->io, context, &team, &account));
+    if (account->ceiling == NULL)
+        return S3_OK;
+    AUTO(s3_policy) ceiling = s3_policy_ref(account->ceiling);
+    struct s3_policy_question asked = *question;
+    if (is_foreign)
+        asked.trace = NULL;
+    values->is_for_other_account = is_foreign;
+    enum s3_verdict of_owner = s3_policy_judge(ceiling, &asked);
+    values->is_for_other_account = false;
+    if (of_owner != S3_VERDICT_ALLOW && *verdict != S3_VERDICT_DENY)
+        *verdict = of_owner;
+    return S3_OK;
+}
+
 /* Under one state of the user's permissions and of the bucket's settings. */
 static enum s3_error decide(const struct s3_policy_question *question,
                             const struct permissions *permissions, struct decision *out_decision)
@@ -180,6 +207,7 @@ static enum s3_error decide(const struct s3_policy_question *question,
         of_identity = permissions_judge_state(permissions, question);
         of_ceiling = permissions_judge_ceiling(permissions, question);
     }
+    TRY(ask_owners_ceiling(question, is_foreign, &of_ceiling));
     TRY(ask_bucket_policy(question, is_foreign, &of_bucket));
     TRY(values->error);
     struct decision decision = {

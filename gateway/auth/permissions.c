@@ -2,6 +2,7 @@
 #include "gateway/permissions.h"
 
 #include "access_cache.h"
+#include "access_records.h"
 #include "base/array.h"
 #include "external_user.h"
 #include "former_access.h"
@@ -308,18 +309,6 @@ static enum err keep_policy(struct permissions *permissions, struct s3_policy *p
     return OK;
 }
 
-/* A document that is part of a record has no mark, and always the meaning of IAM. */
-static enum err compile_part(const struct access_view *view, const json_t *document,
-                             struct s3_policy **out_policy)
-{
-    AUTO_STRING text = json_dumps(document, JSON_COMPACT);
-    AUTO_STRING marked = mem_format("{" S3_POLICY_IAM_MARK "%s", text != NULL ? text + 1 : "");
-    return access_cache_policy(view->policies, slice_of_text(marked), slice_of(NULL, 0),
-                               out_policy) == S3_OK
-               ? OK
-               : FAIL(ERR_CORRUPT, "cannot parse an inline policy or a ceiling");
-}
-
 static enum err add_policy(struct access_view *view, struct slice name, const char *group,
                            struct permissions *permissions)
 {
@@ -354,7 +343,7 @@ static enum err add_policies(struct access_view *view, const json_t *record, con
     json_object_foreach(json_object_get(record, "inline"), name, document)
     {
         struct s3_policy *policy = NULL;
-        TRY(compile_part(view, document, &policy));
+        TRY(record_policy_compile(view->policies, document, &policy));
         TRY(keep_policy(permissions, policy, slice_of_text(name), group));
     }
     return OK;
@@ -390,7 +379,8 @@ static enum err add_account(struct access_view *view, struct slice user,
         return access_view_dialect(view, &permissions->dialect);
     TRY(access_view_team(view, account_prefix(user), &permissions->account, &team));
     const json_t *ceiling = json_object_get(team, "ceiling");
-    return ceiling != NULL ? compile_part(view, ceiling, &permissions->ceiling) : OK;
+    return ceiling != NULL ? record_policy_compile(view->policies, ceiling, &permissions->ceiling)
+                           : OK;
 }
 
 static enum err load(struct access_view *view, const json_t *user, struct permissions *permissions)

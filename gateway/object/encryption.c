@@ -181,7 +181,6 @@ enum s3_error encryption_check_rule(struct io *io, struct context *context,
         return S3_OK;
     if (kms_name_of_key_id(rule->key_id, &name) != OK)
         return refuse_key_id(context, rule->key_id);
-    TRY(authorize_kms_choice(io, context, rule->key_id));
     return from_kms(context, kms_key_check(io, context->gateway->options.kms, name, &failure),
                     &failure);
 }

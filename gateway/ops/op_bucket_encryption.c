@@ -1,4 +1,5 @@
 /* PutBucketEncryption and GetBucketEncryption. */
+#include "authorize_kms.h"
 #include "bucket_config.h"
 #include "bucket_request.h"
 #include "encryption.h"
@@ -11,6 +12,8 @@ enum s3_error op_put_bucket_encryption(struct io *io, struct context *context)
     AUTO(body_parser) parser = NULL;
     const struct body *body;
     TRY(xml_body_read(io, context, BODY_ENCRYPTION, &parser, &body));
+    if (body->encryption.mode == SSE_KMS)
+        TRY(authorize_kms_choice(io, context, body->encryption.key_id));
     TRY(encryption_check_rule(io, context, &body->encryption));
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     sse_bucket_rule_encode(&body->encryption, &value);

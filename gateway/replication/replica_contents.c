@@ -2,6 +2,7 @@
 #include "replica_contents.h"
 
 #include "admission.h"
+#include "authorize.h"
 #include "authorize_kms.h"
 #include "meta/chunks.h"
 #include "meta/class_names.h"
@@ -67,9 +68,11 @@ static enum s3_error admit_data_key(struct io *io, struct replica_contents *cont
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
                            "cannot store the replica: its data key needs an encrypted connection; "
                            "use HTTPS, and name a proxy that ends it in --trusted-proxy");
-    if (settings->mode == SSE_KMS && !descriptor->is_from_site)
+    if (settings->mode == SSE_KMS && !descriptor->is_from_site) {
+        TRY(authorize_kms_choice(io, context, settings->key_id));
         TRY(authorize_kms(io, context, KMS_GENERATE_DATA_KEY, settings->key_id, &context->bucket,
                           s3_request_key(context->request)));
+    }
     if (!descriptor->has_data)
         return encryption_check_rule(
             io, context,
@@ -86,9 +89,11 @@ enum s3_error replica_contents_admit(struct io *io, struct replica_contents *con
     enum sse_mode mode = descriptor->encryption.mode;
     TRY(find_class(io, contents));
     TRY(s3_error_from(storage_await_space(io, context->gateway->options.storage), "space"));
-    if (!descriptor->is_from_site)
+    if (!descriptor->is_from_site) {
+        TRY(authorize_growth(io, context));
         TRY(quota_check(io, context, s3_request_key(context->request), 0, 0,
                         descriptor->version.bytes));
+    }
     if (mode == SSE_NONE)
         return admit_plaintext(io, contents);
     return mode == SSE_CUSTOMER ? admit_customer_key(io, contents) : admit_data_key(io, contents);

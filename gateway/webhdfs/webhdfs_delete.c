@@ -9,6 +9,7 @@
 #include "context_events.h"
 #include "decision.h"
 #include "directory_rename.h"
+#include "gateway/budget.h"
 #include "meta/prefix_rename.h"
 #include "meta/ranges.h"
 #include "object_delete.h"
@@ -178,7 +179,10 @@ static enum s3_error refuse_configured(struct io *io, struct webhdfs_call *call)
     struct context *context = call->context;
     bool is_configured = false;
     TRY(has_changed_defaults(io, context, &is_configured));
-    is_configured |= context->bucket.has_quota;
+    if (!is_configured)
+        TRY(s3_error_from(budget_has_own_quota(io, context->gateway->options.meta, &context->bucket,
+                                               &is_configured),
+                          "bucket quota"));
     for (unsigned kind = 1; kind <= BUCKET_CONFIG_KIND_MAX && !is_configured; kind++) {
         if (kind == BUCKET_CONFIG_SPLITS || kind == BUCKET_CONFIG_OWNERSHIP ||
             kind == BUCKET_CONFIG_SNAPSHOTS || kind == BUCKET_CONFIG_RESTORE ||

@@ -2,16 +2,19 @@
 #include "admin_call.h"
 
 #include "admin_json.h"
+#include "admin_scope.h"
 #include "meta/class_names.h"
 
 /* ERR_NOT_FOUND: no such bucket. ERR_INVALID: no such class. */
-static enum err access_bucket(struct io *io, struct meta_client *meta,
-                              const struct admin_query *query, json_t **out_response)
+static enum err access_bucket(struct io *io, const struct admin_call *call, json_t **out_response)
 {
+    struct meta_client *meta = call->meta;
+    const struct admin_query *query = call->query;
     struct slice class = admin_query_text(query, "class");
     struct bucket bucket;
     struct class_names names;
-    TRY(meta_bucket_find(io, meta, admin_query_text(query, "bucket"), &bucket));
+    TRY(admin_find_bucket(io, meta, admin_account(call), admin_query_text(query, "bucket"),
+                          &bucket));
     if (class.bytes > 0) {
         enum err err = meta_class_find(io, meta, class, &bucket.default_class);
         if (err != OK)
@@ -27,7 +30,7 @@ static enum err access_bucket(struct io *io, struct meta_client *meta,
 static struct admin_result serve(struct io *io, const struct admin_call *call, const char *action)
 {
     json_t *response = NULL;
-    enum err err = access_bucket(io, call->meta, call->query, &response);
+    enum err err = access_bucket(io, call, &response);
     if (err == OK)
         return admin_ok(response);
     if (err == ERR_NOT_FOUND)

@@ -73,7 +73,7 @@ static struct admin_result serve_bucket(struct io *io, const struct admin_call *
     const struct setting_conflict *conflict = NULL;
     uint8_t stored[RATE_LIMITS_STORED_BYTES];
     struct bucket bucket;
-    enum err err = meta_bucket_find(io, call->meta, name, &bucket);
+    enum err err = admin_find_bucket(io, call->meta, admin_account(call), name, &bucket);
     if (err == OK && change != NULL)
         err = bucket_configure(io, call->meta, &bucket, BUCKET_CONFIG_LIMITS,
                                rate_limits_encode(*change, stored), &conflict);

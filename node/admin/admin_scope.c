@@ -1,11 +1,18 @@
 /* See admin_scope.h. */
 #include "admin_scope.h"
 
+#include "admin_explain.h"
 #include "base/mem.h"
 #include "gateway/access_edit.h"
 #include "runtime/deadline.h"
 
 #define METADATA_TIMEOUT_NS (10 * IO_NS_PER_S)
+
+/* Elsewhere it is a valid name of a group or policy. */
+static bool means_anonymous(const struct admin_route *route, struct slice name)
+{
+    return route->handle == admin_explain && slice_equal_text(name, REQUEST_USER_ANONYMOUS);
+}
 
 struct admin_query admin_query_for(const struct exchange *exchange,
                                    const struct admin_caller *caller)
@@ -18,7 +25,7 @@ struct admin_query admin_query_for(const struct exchange *exchange,
         for (uint32_t i = 0; row->names_record && i < query.count; i++) {
             struct s3_pair *pair = &query.pairs[i];
             if (!slice_equal_text(pair->name, row->name) || pair->value.bytes == 0 ||
-                slice_equal_text(pair->value, REQUEST_USER_ANONYMOUS))
+                means_anonymous(route, pair->value))
                 continue;
             query.qualified[i] = account_qualify(account, pair->value);
             pair->value = slice_of_text(query.qualified[i]);
@@ -39,17 +46,28 @@ json_t *admin_json_name(const struct admin_call *call, struct slice name)
     return json_stringn((const char *)name.data, name.bytes);
 }
 
+enum err admin_find_bucket(struct io *io, struct meta_client *meta, const struct account_id *scope,
+                           struct slice name, struct bucket *out_bucket)
+{
+    struct bucket bucket;
+    TRY(meta_bucket_find(io, meta, name, &bucket));
+    if (account_is_team(scope) && !account_owns(scope, &bucket))
+        return ERR_NOT_FOUND;
+    *out_bucket = bucket;
+    return OK;
+}
+
 /* What another account has is refused like what does not exist. */
 static enum err check_subjects(struct access_editor *editor, const struct account_id *team,
                                const struct admin_route *route, const struct admin_query *query)
 {
     struct slice name = admin_query_text(query, "bucket");
-    struct bucket bucket = {0};
-    enum err err = name.bytes > 0 ? meta_bucket_find(editor->io, editor->meta, name, &bucket) : OK;
-    TRY(err == ERR_NOT_FOUND ? OK : err);
-    if (name.bytes > 0 && !account_owns(team, &bucket))
-        return access_refuse(editor, ERR_NOT_FOUND, "no such bucket in the account '%s'",
-                             team->name);
+    struct bucket bucket;
+    enum err err =
+        name.bytes > 0 ? admin_find_bucket(editor->io, editor->meta, team, name, &bucket) : OK;
+    if (err == ERR_NOT_FOUND)
+        return access_refuse(editor, err, "no such bucket in the account '%s'", team->name);
+    TRY(err);
     AUTO_STRING user = NULL;
     struct slice key = admin_query_text(query, "key");
     if (route->handle != admin_remove_access || key.bytes == 0)

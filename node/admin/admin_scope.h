@@ -16,6 +16,10 @@ static inline const struct account_id *admin_account(const struct admin_call *ca
 {
     return principal_account(call->caller->principal);
 }
+/* meta_bucket_find within `scope`, an admin_account. A handler uses it although its request has
+ * been checked, because the name can have passed to another account since. */
+enum err admin_find_bucket(struct io *io, struct meta_client *meta, const struct account_id *scope,
+                           struct slice name, struct bucket *out_bucket);
 /* Whether the call may see the user, group or policy that is stored as `name`. */
 bool admin_sees(const struct admin_call *call, struct slice name);
 /* That name as the caller writes it. */

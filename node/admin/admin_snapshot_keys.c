@@ -268,13 +268,17 @@ struct admin_result admin_restore_snapshot(struct io *io, const struct admin_cal
             "no dry run");
     bool is_dry_run = admin_query_switch(request.query, "dry_run");
     struct budget_claim claim = {0}; /* for the safety snapshot */
-    if (restore.safety[0] == '\0' && !snapshot_request_claim(&request, &claim))
+    bool begins = restore.safety[0] == '\0';
+    if (begins && !snapshot_request_claim(&request, &claim))
         return request.result;
-    enum err err = is_dry_run                  ? restore_check(io, &restore)
-                   : restore.safety[0] == '\0' ? restore_begin(io, &restore)
-                                               : continue_restore(io, &restore);
+    enum err err = is_dry_run ? restore_check(io, &restore)
+                   : begins   ? restore_begin(io, &restore)
+                              : continue_restore(io, &restore);
     budget_release(io, request.meta, &claim, err);
     log_changes(&notes);
+    bool took_safety = err == OK && begins && restore.safety[0] != '\0' && !restore.is_resumed;
+    if (took_safety && !snapshot_request_confirm(&request, restore.safety))
+        return request.result;
     if (err != OK)
         refuse_restore(&request, &restore, err);
     else if (is_dry_run || restore.safety[0] != '\0' || knows_prefix(&request, snapshot))

@@ -3,7 +3,12 @@
 
 #include "admin_scope.h"
 #include "admin_usage.h"
+#include "base/cause.h"
+#include "base/log.h"
 #include "meta/lost_found_bucket.h"
+#include "runtime/deadline.h"
+
+enum { WITHDRAW_S = 10 };
 
 struct snapshot_request snapshot_request_of(struct io *io, const struct admin_call *call,
                                             const char *action)
@@ -41,8 +46,8 @@ void snapshot_request_fail(struct snapshot_request *request, enum err err)
 
 static enum err load(struct io *io, struct snapshot_request *request)
 {
-    TRY(meta_bucket_find(io, request->meta, admin_query_text(request->query, "bucket"),
-                         &request->bucket));
+    TRY(admin_find_bucket(io, request->meta, request->scope,
+                          admin_query_text(request->query, "bucket"), &request->bucket));
     return meta_snapshot_list(io, request->meta, request->bucket.id, &request->list);
 }
 
@@ -72,6 +77,28 @@ bool snapshot_request_claim(struct snapshot_request *request, struct budget_clai
                               ? admin_refuse_budget(request->action, out_claim->missing_bytes)
                               : admin_failure_of(request->action, err);
     return err == OK;
+}
+
+bool snapshot_request_confirm(struct snapshot_request *request, const char *name)
+{
+    struct io *io = request->io;
+    struct budget_claim claim;
+    if (snapshot_request_claim(request, &claim)) {
+        budget_release(io, request->meta, &claim, OK);
+        return true;
+    }
+    SCOPED_DETACHED_TIMEOUT(io, WITHDRAW_S * IO_NS_PER_S);
+    AUTO(snapshot_list) list = NULL;
+    enum err err = meta_snapshot_list(io, request->meta, request->bucket.id, &list);
+    const struct bucket_snapshot *taken =
+        err == OK ? snapshot_list_find(list, slice_of_text(name)) : NULL;
+    if (taken != NULL)
+        err = meta_snapshot_delete(io, request->meta, request->bucket.id, taken->generation);
+    if (err != OK && err != ERR_NOT_FOUND)
+        log_warn("admin: kept a snapshot that may exceed its account's quota bucket=%s name=%s "
+                 "cause=%s",
+                 request->bucket.name, name, cause_of(err).text);
+    return false;
 }
 
 const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *request,

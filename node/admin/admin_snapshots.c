@@ -73,7 +73,7 @@ struct admin_result admin_create_snapshot(struct io *io, const struct admin_call
         return request.result;
     enum err err = meta_snapshot_create(io, request.meta, &request.bucket, &snapshot);
     budget_release(io, request.meta, &claim, err);
-    if (snapshot_request_check(&request, err))
+    if (snapshot_request_check(&request, err) && snapshot_request_confirm(&request, snapshot.name))
         respond_snapshot(&request, &snapshot);
     return request.result;
 }

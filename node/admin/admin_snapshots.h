@@ -30,6 +30,9 @@ void snapshot_request_deinit(struct snapshot_request *request);
 bool snapshot_request_open(struct snapshot_request *request);
 /* Before a new snapshot: a team needs room for it in its quota. Release the claim afterwards. */
 bool snapshot_request_claim(struct snapshot_request *request, struct budget_claim *out_claim);
+/* Judges the new snapshot `name` again, because writes can have filled the bucket between the claim
+ * and the snapshot. If it does not fit, it is deleted, and the result is set. */
+bool snapshot_request_confirm(struct snapshot_request *request, const char *name);
 /* The complete snapshot that this parameter names. */
 const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *request,
                                                     const char *parameter);

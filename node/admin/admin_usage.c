@@ -162,12 +162,13 @@ struct admin_result admin_list_usage(struct io *io, const struct admin_call *cal
 }
 
 /* Apply `change`, unless it is NULL, and read the result. */
-static enum err access_bucket(struct io *io, struct meta_client *meta, struct slice name,
+static enum err access_bucket(struct io *io, struct meta_client *meta,
+                              const struct account_id *scope, struct slice name,
                               struct quota_change *change, struct bucket_report *out_report,
                               struct snapshot_space *out_space, uint64_t *out_missing_bytes)
 {
     struct bucket bucket;
-    TRY(meta_bucket_find(io, meta, name, &bucket));
+    TRY(admin_find_bucket(io, meta, scope, name, &bucket));
     if (change != NULL) {
         change->bucket_id = bucket.id;
         TRY(budget_set_quota(io, meta, &bucket, change, out_missing_bytes));
@@ -177,7 +178,8 @@ static enum err access_bucket(struct io *io, struct meta_client *meta, struct sl
     return OK;
 }
 
-static struct admin_result respond_bucket(struct io *io, struct node *node, struct slice name,
+static struct admin_result respond_bucket(struct io *io, struct node *node,
+                                          const struct account_id *scope, struct slice name,
                                           struct quota_change *change)
 {
     const char *action = change != NULL ? "set the quota" : "show the usage";
@@ -185,8 +187,8 @@ static struct admin_result respond_bucket(struct io *io, struct node *node, stru
     struct snapshot_space space;
     uint64_t missing_bytes = 0;
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
-    enum err err =
-        access_bucket(io, node_meta_client(node), name, change, &report, &space, &missing_bytes);
+    enum err err = access_bucket(io, node_meta_client(node), scope, name, change, &report, &space,
+                                 &missing_bytes);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
     if (err == OK) {
         struct upload_search search = upload_search_begin(io);
@@ -205,12 +207,13 @@ static struct admin_result respond_bucket(struct io *io, struct node *node, stru
 
 struct admin_result admin_usage_of(struct io *io, struct node *node, struct slice bucket_name)
 {
-    return respond_bucket(io, node, bucket_name, NULL);
+    return respond_bucket(io, node, &DEFAULT_ACCOUNT, bucket_name, NULL);
 }
 
 struct admin_result admin_show_quota(struct io *io, const struct admin_call *call)
 {
-    return admin_usage_of(io, call->node, admin_query_text(call->query, "bucket"));
+    return respond_bucket(io, call->node, admin_account(call),
+                          admin_query_text(call->query, "bucket"), NULL);
 }
 
 struct admin_result admin_set_quota(struct io *io, const struct admin_call *call)
@@ -222,6 +225,7 @@ struct admin_result admin_set_quota(struct io *io, const struct admin_call *call
                   .objects = admin_query_number(call->query, "objects")},
     };
     if (change.sets_bytes || change.sets_objects)
-        return respond_bucket(io, call->node, admin_query_text(call->query, "bucket"), &change);
+        return respond_bucket(io, call->node, admin_account(call),
+                              admin_query_text(call->query, "bucket"), &change);
     return admin_failure(400, "set the quota", "specify bytes=N, objects=N or both");
 }

@@ -45,6 +45,10 @@ void budget_release(struct io *io, struct meta_client *meta, const struct budget
 /* meta_quota_put within the budget, with the errors of both. */
 enum err budget_set_quota(struct io *io, struct meta_client *meta, const struct bucket *bucket,
                           const struct quota_change *change, uint64_t *out_missing_bytes);
-/* If the team has a total, give each of its buckets that has no quota its size, and a share of what
- * is left. */
+/* If the team has a total, make the quotas of its buckets fit. Where they exceed it, they shrink in
+ * proportion, first their unused parts. A bucket without one gets its size, and a share of what is
+ * left. */
 enum err budget_provide(struct io *io, struct meta_client *meta, const struct account_id *team);
+/* Whether the bucket has a quota that a new bucket of its name would not get. */
+enum err budget_has_own_quota(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                              bool *out_has);

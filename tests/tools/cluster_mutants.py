@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Deliberate bugs in what makes several hosts one cluster: a test must fail for each.
+"""Deliberate bugs in what makes several hosts one cluster, and in the isolation of accounts: a test must fail for each.
 
 A mutant is one text of the sources replaced by another, in the copy that sync_mutants.py makes. Of the simulator it
 is printed which seed caught it. --changed leaves out the mutants that mutant_cache.py knows.
@@ -56,7 +56,33 @@ def promise(scenarios: str, *more: str) -> tuple[str, ...]:
     return ("sim_cluster", "--promise", scenarios, "--faults", "2", "--seeds", "60", *more)
 
 
+def accounts(file: str, words: str) -> tuple[str, ...]:
+    """The end-to-end tests whose names have these words."""
+    return ("shale", "-qx", f"tests/e2e/access/test_{file}.py", "-k", words)
+
+
+NAMESAKES = accounts("isolation", "a_namesake")
+
 MUTANTS = (
+    Mutant("isolation-own-policy-suffices", "gateway/auth/decision.c",
+           "(!is_foreign && of_identity == S3_VERDICT_ALLOW) ||", "of_identity == S3_VERDICT_ALLOW ||", NAMESAKES),
+    Mutant("isolation-bucket-policy-suffices", "gateway/auth/decision.c",
+           " && (!is_foreign || of_identity == S3_VERDICT_ALLOW)) {", ") {", accounts("isolation", "shares_exactly")),
+    Mutant("isolation-principals-have-no-account", "gateway/s3/policy_principal.c",
+           "is_of_account(text, policy->knows_iam, question->owner, question->account)", "true", NAMESAKES),
+    Mutant("isolation-username-crosses-accounts", "gateway/auth/policy_values.c",
+           " || values->is_for_other_account ?", " ?", NAMESAKES),
+    Mutant("isolation-acls-cross-accounts", "gateway/auth/grants.c",
+           "decision_is_foreign(values->context, bucket) ?", "false ?", NAMESAKES),
+    Mutant("isolation-all-buckets-are-listed", "gateway/auth/visibility.c",
+           " || decision_is_foreign(context, bucket);", ";", NAMESAKES),
+    Mutant("isolation-admin-finds-any-bucket", "node/admin/admin_scope.c",
+           "account_is_team(scope) && !account_owns(scope, &bucket)", "false", accounts("isolation", "admin_route")),
+    Mutant("isolation-anonymous-names-any-record", "node/admin/admin_scope.c",
+           "route->handle == admin_explain && ", "", accounts("isolation", "admin_route")),
+    Mutant("isolation-ceiling-spares-guests", "gateway/auth/decision.c",
+           "TRY(ask_owners_ceiling(question, is_foreign, &of_ceiling));", "(void)ask_owners_ceiling;",
+           accounts("account_limits", "the_ceiling")),
     Mutant("markers-use-the-cycle", "meta/state/state_read.c", "return RESIDUE_MARKER;", "return RESIDUE_NONE;",
            ("sim_node", "--drives", "1", "--lives", "0", "--seeds", "1", "--base", "14")),
     Mutant("zeros-condemn-a-record", "storaged/drive/segment_check.c", "TRY(bad_mark_review(io, drive, &key, &place));",

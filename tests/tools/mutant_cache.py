@@ -21,6 +21,7 @@ class MutantCache:
     def _entry(self, mutant: object, path: str | pathlib.Path, test: Sequence[str]) -> pathlib.Path:
         test_files = sorted(one["file"] for one in self.commands if f"CMakeFiles/{test[0]}.dir/" in one["command"])
         assert test_files, f"there is no test program {test[0]}"
+        test_files += [self.sources / word for word in test if word.endswith(".py")]
         digest = hashlib.sha256(repr((mutant, tuple(test))).encode())
         for file in (self.sources / path, *map(pathlib.Path, test_files)):
             digest.update(file.read_bytes())

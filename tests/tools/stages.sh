@@ -58,7 +58,7 @@ soak_stages=(
     "mutants-raft     deliberate bugs in the Raft core; a test must catch each"
     "mutants-disk     simulated disks that ignore syncs; the simulator must catch each"
     "mutants-sync     every sync removed in turn"
-    "mutants-cluster  deliberate bugs in the cluster code"
+    "mutants-cluster  deliberate bugs in the cluster code and in the isolation of accounts"
     "fuzz             libFuzzer, 60 s per target"
     "scenarios-asan   all simulated scenarios under ASan and UBSan"
     "scenarios-fresh  the simulated scenarios of ./dev test and check with fresh seeds"
@@ -227,7 +227,11 @@ stage_mutants_disk() {
 }
 
 stage_mutants_sync() { tests/tools/sync_mutants.py; }
-stage_mutants_cluster() { tests/tools/cluster_mutants.py; }
+
+stage_mutants_cluster() {
+    venv e2e
+    tests/tools/cluster_mutants.py
+}
 
 stage_e2e_full() {
     need zsh fish procps

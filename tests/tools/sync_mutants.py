@@ -226,14 +226,16 @@ def program_of(test):
 def run_test(test, seconds):
     """Run a test program until its first failing case. It cannot clean up then, so it gets its own TMPDIR.
 
-    `seconds` limits its processor time, so that a busy machine does not make a mutant look caught.
+    `seconds` limits its processor time, so that a busy machine does not make a mutant look caught. The program `shale`
+    stands for end-to-end tests, and its arguments are those of pytest.
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     with tempfile.TemporaryDirectory() as folder:
         environment = os.environ | {"CMOCKA_TEST_ABORT": "1", "TMPDIR": folder}
+        program = [program_of(test)] if test[0] != "shale" else [ROOT / "build/venv/bin/python", "-B", "-m", "pytest"]
         wrapper = [ROOT / "tests/tools/with_fast_malloc.sh"] if test[0].startswith("sim_") else []
-        command = ["prlimit", f"--cpu={seconds}", *wrapper, program_of(test), *test[1:]]
-        return run(command, timeout=10 * seconds, cwd=COPY, env=environment)
+        command = ["prlimit", f"--cpu={seconds}", *wrapper, *program, *test[1:]]
+        return run(command, timeout=10 * seconds, cwd=COPY, env=environment | {"SHALE_BINARY": str(BUILD / "shale")})
 
 
 def passes(test):

@@ -11,6 +11,7 @@ shale_headers(gateway_headers
             gateway/replication_setup.h gateway/replication_store.h gateway/replication_target.h
             gateway/replicator.h gateway/review.h gateway/policy_warnings.h
             gateway/pending_writes.h gateway/import_notices.h gateway/object_changes.h
+            gateway/key_uses.h gateway/request_charge.h
             gateway/request_trail.h gateway/account.h gateway/budget.h
     EXPORTS exchange kms meta storaged s3 runtime base)
 

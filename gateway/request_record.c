@@ -3,6 +3,7 @@
 
 #include "caller.h"
 #include "gateway/permissions.h"
+#include "gateway/request_charge.h"
 #include "gateway/request_trail.h"
 #include "request_metrics.h"
 #include "storaged/impaired_hosts.h"
@@ -15,6 +16,53 @@ static const char *user_of(const struct context *context)
         return REQUEST_USER_SITE;
     return context->access_key[0] != '\0' ? REQUEST_USER_ROOT : REQUEST_USER_ANONYMOUS;
 }
+
+/* --- the bill --- */
+
+static enum request_kind kind_of(const struct context *context)
+{
+    enum s3_operation operation =
+        context->request != NULL ? s3_request_operation(context->request) : S3_OP_NONE;
+    if (operation == S3_OP_GET_OBJECT && context->inner == NULL)
+        return REQUEST_READ;
+    struct slice method = context->exchange->head.method;
+    if (!slice_equal_text(method, "GET") && !slice_equal_text(method, "HEAD") &&
+        !slice_equal_text(method, "OPTIONS"))
+        return operation == S3_OP_SELECT_OBJECT_CONTENT ? REQUEST_READ : REQUEST_WRITE;
+    bool lists = operation == S3_OP_LIST_OBJECTS || operation == S3_OP_LIST_OBJECTS_V2 ||
+                 operation == S3_OP_LIST_OBJECT_VERSIONS ||
+                 operation == S3_OP_LIST_MULTIPART_UPLOADS || operation == S3_OP_LIST_PARTS;
+    return lists ? REQUEST_LISTING : REQUEST_READ;
+}
+
+/* Whether the outcome proves that the request was allowed. Many other errors can precede that. */
+static bool was_allowed(const struct context *context, enum s3_error error, enum request_kind kind)
+{
+    const struct context_inner *inner = context->inner;
+    /* A batch succeeds even if its parts are denied. */
+    if (kind == REQUEST_WRITE && inner != NULL &&
+        (inner->effect == INNER_READS || inner->error != S3_OK))
+        return false;
+    return context->exchange->status < 400 || error == S3_NO_SUCH_KEY ||
+           error == S3_NO_SUCH_VERSION || error == S3_PRECONDITION_FAILED ||
+           error == S3_INVALID_RANGE;
+}
+
+/* An exchange is charged once, to the last bucket that it has looked up. */
+static struct request_charge charge_of(const struct context *context, enum s3_error error)
+{
+    const struct exchange *exchange = context->exchange;
+    /* After a 307 the client repeats the request. */
+    if (context->bucket.id == 0 || exchange->status >= 500 || exchange->status == 307)
+        return (struct request_charge){0};
+    enum request_kind kind = kind_of(context);
+    bool is_charged =
+        (exchange->responded && was_allowed(context, error, kind)) ||
+        (caller_is_known(context) && account_owns(caller_account(context), &context->bucket));
+    return (struct request_charge){is_charged ? &context->bucket : NULL, kind};
+}
+
+/* --- the record --- */
 
 /* As in struct gateway_request. */
 struct explanation {
@@ -34,7 +82,7 @@ static void add_logged_parts(const struct context *context, struct gateway_reque
 }
 
 static void tell(struct io *io, struct context *context, const struct request_outcome *outcome,
-                 unsigned status, struct explanation explanation)
+                 unsigned status, struct explanation explanation, struct request_charge charge)
 {
     const struct gateway_options *options = &context->gateway->options;
     if (options->finished == NULL)
@@ -43,46 +91,50 @@ static void tell(struct io *io, struct context *context, const struct request_ou
     const struct s3_header *agent = s3_head_find(&exchange->head, "User-Agent");
     /* The key inside a bearer token is random, and nothing would tie it to a user. */
     bool shows_parent = context->protocol != NULL && context->long_term_key[0] != '\0';
-    struct gateway_request told = {
-        .id = exchange->request_id,
-        .protocol = context->protocol,
-        .operation =
-            context->action != NULL ? context->action : s3_operation_name(outcome->operation),
-        .bucket = slice_of_text(context->bucket.name),
-        .source_key = bytes_slice(&context->source_key),
-        .source = exchange->peer,
-        .agent = agent == NULL ? slice_of(NULL, 0) : agent->value,
-        .access_key = shows_parent ? context->long_term_key : context->access_key,
-        .head = &exchange->head,
-        .user = user_of(context),
-        .is_authenticated = context->is_site || caller_is_known(context),
-        .parent_key = context->session.kind != SESSION_NONE ? context->long_term_key : NULL,
-        .session = context->session.name,
-        .subject = context->session.subject,
-        .changes = context->changes,
-        .change = bytes_slice(&context->change),
-        .bucket_exists = context->bucket.id != 0 ||
-                         (outcome->operation == S3_OP_CREATE_BUCKET && outcome->error == S3_OK),
-        .status = status,
-        .error = outcome->error == S3_OK ? NULL : s3_error_code(outcome->error),
-        .received_bytes = outcome->received_bytes,
-        .sent_bytes = outcome->sent_bytes,
-        .ns = outcome->ns,
-        .cause = explanation.cause,
-        .waited_for = explanation.waited_for,
-        .waited_ns = explanation.waited_ns,
-    };
+    struct charged_request charged = {
+        .charge = charge,
+        .owner = context->bucket.owner,
+        .request = {
+            .id = exchange->request_id,
+            .protocol = context->protocol,
+            .operation =
+                context->action != NULL ? context->action : s3_operation_name(outcome->operation),
+            .bucket = slice_of_text(context->bucket.name),
+            .source_key = bytes_slice(&context->source_key),
+            .source = exchange->peer,
+            .agent = agent == NULL ? slice_of(NULL, 0) : agent->value,
+            .access_key = shows_parent ? context->long_term_key : context->access_key,
+            .head = &exchange->head,
+            .user = user_of(context),
+            .is_authenticated = context->is_site || caller_is_known(context),
+            .parent_key = context->session.kind != SESSION_NONE ? context->long_term_key : NULL,
+            .session = context->session.name,
+            .subject = context->session.subject,
+            .changes = context->changes,
+            .change = bytes_slice(&context->change),
+            .bucket_exists = context->bucket.id != 0 ||
+                             (outcome->operation == S3_OP_CREATE_BUCKET && outcome->error == S3_OK),
+            .status = status,
+            .error = outcome->error == S3_OK ? NULL : s3_error_code(outcome->error),
+            .received_bytes = outcome->received_bytes,
+            .sent_bytes = outcome->sent_bytes,
+            .ns = outcome->ns,
+            .cause = explanation.cause,
+            .waited_for = explanation.waited_for,
+            .waited_ns = explanation.waited_ns,
+        }};
+    struct gateway_request *told = &charged.request;
     if (context->request != NULL && context->action == NULL) {
-        told.bucket = s3_request_bucket(context->request);
-        told.key = s3_request_key(context->request);
+        told->bucket = s3_request_bucket(context->request);
+        told->key = s3_request_key(context->request);
     }
     if (outcome->operation == S3_OP_DELETE_OBJECTS) { /* the prefix of a recursive deletion */
-        told.key = told.source_key;
-        told.source_key = slice_of(NULL, 0);
+        told->key = told->source_key;
+        told->source_key = slice_of(NULL, 0);
     }
     if (options->lists_changes)
-        add_logged_parts(context, &told);
-    options->finished(io, options->finished_context, &told);
+        add_logged_parts(context, told);
+    options->finished(io, options->finished_context, told);
     object_changes_truncate(&context->changes, 0); /* the exchange may have a record of its own */
     request_trail_free(TAKE(context->trail));
 }
@@ -99,7 +151,7 @@ void request_record_inner(struct io *io, struct context *context)
     };
     request_metrics_count(context->gateway->requests, &outcome);
     tell(io, context, &outcome, inner->error == S3_OK ? 200 : s3_error_status(inner->error),
-         (struct explanation){0});
+         (struct explanation){0}, (struct request_charge){0});
 }
 
 static void tell_with_notes(struct io *io, struct context *context,
@@ -113,7 +165,8 @@ static void tell_with_notes(struct io *io, struct context *context,
     failure_log_add(&context->gateway->reactors[io_reactor_index(io)].failures, io_now_ns(io),
                     &notes, outcome->error);
     tell(io, context, outcome, context->exchange->status,
-         (struct explanation){cause.text, notes.waited_for.text, notes.waited_ns});
+         (struct explanation){cause.text, notes.waited_for.text, notes.waited_ns},
+         charge_of(context, outcome->error));
 }
 
 void request_record_exchange(struct io *io, struct context *context, enum s3_error error)
@@ -136,5 +189,6 @@ void request_record_exchange(struct io *io, struct context *context, enum s3_err
     if (outcome.ns >= REQUEST_WAIT_NS_MIN || (error != S3_OK && s3_error_status(error) >= 500))
         tell_with_notes(io, context, &outcome);
     else
-        tell(io, context, &outcome, exchange->status, (struct explanation){0});
+        tell(io, context, &outcome, exchange->status, (struct explanation){0},
+             charge_of(context, error));
 }

@@ -2,7 +2,9 @@
 #include "activity.h"
 
 #include "base/mem.h"
+#include "bill_rows.h"
 #include "node/audit.h"
+#include "node/metering.h"
 #include "node_core.h"
 #include "trace_queues.h"
 
@@ -13,8 +15,10 @@ static_assert(TRACE_PAGE_BYTES + 2 * TRACE_RECORD_BYTES_MAX <= HOST_CALL_BYTES_M
 struct activity *activity_new(struct io *io, const struct node_options *options)
 {
     struct activity *activity = mem_new(struct activity);
-    for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
-        activity->loads[i] = load_table_new(io_reactor_count(io));
+    activity->meter = meter_new(bill_day_of(io_wall_ms(io)));
+    activity->loads[LOAD_OF_BUCKETS] = load_table_new(io_reactor_count(io), activity->meter);
+    activity->loads[LOAD_OF_USERS] = load_table_new(io_reactor_count(io), NULL);
+    activity->teams = load_table_new(io_reactor_count(io), NULL);
     activity->traces = trace_queues_new(options->metrics);
     activity->log = options->finished;
     activity->log_context = options->finished_context;
@@ -27,6 +31,8 @@ void activity_free(struct activity *activity)
         return;
     for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
         load_table_free(activity->loads[i]);
+    load_table_free(activity->teams);
+    meter_free(activity->meter);
     trace_queues_free(activity->traces);
     mem_free(activity);
 }
@@ -41,6 +47,15 @@ static void audit_request(const struct node *node, const struct gateway_request 
                                               request->status, request->id});
 }
 
+/* The NAME of account/NUMBER/NAME; empty for the default account. */
+static struct slice team_of_owner(const char *owner)
+{
+    if (strncmp(owner, ACCOUNT_OWNER_PREFIX, strlen(ACCOUNT_OWNER_PREFIX)) != 0 ||
+        !s3_is_team_number(account_number_of_owner(owner)))
+        return slice_of(NULL, 0);
+    return slice_of_text(strrchr(owner, '/') + 1);
+}
+
 void activity_record(struct io *io, void *context, const struct gateway_request *request)
 {
     const struct node *node = context;
@@ -53,9 +68,16 @@ void activity_record(struct io *io, void *context, const struct gateway_request 
                         .sent_bytes = request->sent_bytes};
     /* Whoever knows an access key must not be able to blame its user. */
     const char *user = request->is_authenticated ? request->user : REQUEST_USER_ANONYMOUS;
-    load_table_add(activity->loads[LOAD_OF_USERS], reactor, slice_of_text(user), true, &load);
-    load_table_add(activity->loads[LOAD_OF_BUCKETS], reactor, request->bucket,
-                   request->bucket_exists, &load);
+    struct load_source of_user = {.name = slice_of_text(user), .exists = true};
+    of_user.team = account_prefix(of_user.name);
+    const struct charged_request *charged = charged_request_of(request);
+    struct slice team = team_of_owner(charged->owner);
+    struct load_source of_bucket = {request->bucket, request->bucket_exists, team, charged->charge};
+    load_table_add(activity->loads[LOAD_OF_USERS], reactor, &of_user, &load);
+    load_table_add(activity->loads[LOAD_OF_BUCKETS], reactor, &of_bucket, &load);
+    if (team.bytes > 0)
+        load_table_add(activity->teams, reactor,
+                       &(struct load_source){.name = team, .exists = true}, &load);
     if (trace_queues_are_open(activity->traces))
         trace_queues_add(activity->traces, request, io_wall_ms(io));
     if (activity->log != NULL)
@@ -66,12 +88,14 @@ void activity_record(struct io *io, void *context, const struct gateway_request 
 
 static enum err tick(struct io *io, struct task *task)
 {
-    const struct node *node = task->owner;
+    struct node *node = task->owner;
     struct activity *activity = node->activity;
     struct traffic totals = gateway_traffic(node->gateway);
     traffic_history_add(&activity->history, io_now_ns(io), &totals);
     for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
         load_table_tick(activity->loads[i]);
+    load_table_tick(activity->teams);
+    metering_tick(io, node);
     trace_queues_expire(activity->traces, io_now_ns(io));
     return OK;
 }

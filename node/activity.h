@@ -5,6 +5,8 @@
 
 struct activity {
     struct load_table *loads[LOAD_SUBJECTS];
+    struct load_table *teams; /* the load of their buckets */
+    struct meter *meter;      /* of the loads of buckets */
     struct trace_queues *traces;
     void (*log)(void *context, const struct gateway_request *request); /* or NULL */
     void *log_context;

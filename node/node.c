@@ -22,6 +22,7 @@
 #include "meta/replacement.h"
 #include "meta/survivor.h"
 #include "node/health.h"
+#include "node/metering.h"
 #include "node/removal.h"
 #include "node_core.h"
 #include "node_kms.h"
@@ -484,6 +485,7 @@ static enum err services_start(struct io *io, const struct node_options *options
            sizeof gateway.cluster_id);
     node->gateway = gateway_new(io, &gateway);
     TRY(activity_start(io, node));
+    TRY(metering_start(io, node));
     readiness_end_start(io, node->readiness, node->storage, metadata->group);
     if (!node->reads_only)
         TRY(start_backups(io, node));
@@ -718,6 +720,7 @@ void node_stop(struct io *io, struct node *node)
         return;
     if (node->metadata.group != NULL)
         meta_group_begin_stop(node->metadata.group);
+    metering_stop(io, node);
     node_register_begin_stop(&node->reg);
     recover_agent_stop(io, node->agent);
     maintenance_stop(io, node->maintenance);
@@ -762,6 +765,7 @@ void node_stop(struct io *io, struct node *node)
     node_cluster_stop(io, &node->cluster);
     /* Until now, abandoned reads and writes held its buffers, and other hosts read its traffic. */
     gateway_free(node->gateway);
+    metering_free(node->metering);
     activity_free(node->activity);
     directory_free(node->directory);
     health_free(node->health);

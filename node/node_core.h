@@ -38,6 +38,7 @@ struct node {
     struct directory *directory; /* or NULL */
     struct gateway *gateway;
     struct activity *activity;
+    struct metering *metering;
     struct host_handler handlers[HOST_CALL_END - HOST_CALL_TRAFFIC];
     struct upgrade *upgrade;
     struct decommission *decommission; /* in a cluster */

@@ -171,6 +171,12 @@ void node_traffic_rank_own(struct node *node, uint32_t limit, struct ranking *ra
     }
 }
 
+void node_traffic_of_teams(struct node *node, struct load_list *list)
+{
+    load_table_read(node->activity->teams, LOAD_TOTAL, list);
+    load_list_rank(list, LOAD_BY_REQUESTS, LOAD_TABLE_NAMES_MAX);
+}
+
 static enum err handle_top(struct io *io, void *node, struct codec *in, struct codec *out)
 {
     (void)io;

@@ -9,7 +9,7 @@ shale_module(gateway_auth
             delegation.c key_lineage.c credentials.c ticket.c public_key.c former_access.c
             external_identity.c external_user.c identity_mapping.c sign_in_options.c
             directory.c directory_names.c directory_query.c identity_claims.c userinfo.c
-            directory_keys.c directory_match.c site_key.c scrape_token.c
+            directory_keys.c directory_match.c key_uses.c site_key.c scrape_token.c
             access_edit.c access_edit_buckets.c access_edit_keys.c access_edit_records.c
             policy_warnings.c review.c review_bucket.c review_rights.c
             rate_check.c access_cache.c access_records.c

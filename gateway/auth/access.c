@@ -6,6 +6,7 @@
 #include "base/hmac.h"
 #include "former_access.h"
 #include "gateway/external_identity.h"
+#include "gateway/key_uses.h"
 #include "gateway/login_limiter.h"
 #include "gateway/revocations.h"
 #include "gateway/site_key.h"
@@ -31,11 +32,14 @@ enum s3_error access_bucket_history(struct io *io, struct context *context,
                          "former access settings");
 }
 
-/* Enforce the options of `key`, which is proven to be the caller's. */
+/* Note the use of `key`, which is proven to be the caller's, and enforce its options. */
 static enum s3_error apply_key_limits(struct io *io, struct context *context,
                                       const struct key_record *key)
 {
     const struct key_limits *limits = &key->limits;
+    if (!key->is_root)
+        key_notes_add(gateway_key_notes(context->gateway), key->access_key, key->id,
+                      io_wall_ms(io));
     context->key_expires_ms = limits->expires_ms;
     context->has_self_named_key = limits->is_self_named;
     if (limits->disabled || (limits->expires_ms != 0 && limits->expires_ms <= io_wall_ms(io)))

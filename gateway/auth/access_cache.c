@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "gateway/key_uses.h"
 #include "meta/access_history.h"
 #include "meta/access_revision.h"
 
@@ -33,6 +34,7 @@ struct access_cache {
     size_t bytes_max;
     unsigned reactor_count;
     _Atomic uint64_t generation;
+    struct key_notes *key_notes;
     struct reactor_cache reactors[];
 };
 
@@ -42,6 +44,7 @@ struct access_cache *access_cache_new(struct io *io, size_t bytes_max)
     struct access_cache *cache = mem_alloc(sizeof *cache + count * sizeof cache->reactors[0]);
     cache->bytes_max = bytes_max;
     cache->reactor_count = count;
+    cache->key_notes = key_notes_new();
     for (unsigned i = 0; i < count; i++) {
         cache->reactors[i].entries = cache_new(bytes_max / count);
         list_init(&cache->reactors[i].loads);
@@ -55,7 +58,13 @@ void access_cache_free(struct access_cache *cache)
         assert(list_empty(&cache->reactors[i].loads));
         cache_free(cache->reactors[i].entries);
     }
+    key_notes_free(cache->key_notes);
     mem_free(cache);
+}
+
+struct key_notes *gateway_key_notes(const struct gateway *gateway)
+{
+    return gateway->access->key_notes;
 }
 
 void access_cache_forget(struct access_cache *cache)

@@ -186,6 +186,15 @@ static enum err check_key_room(struct access_editor *editor, struct slice user)
                                ACCOUNT_USER_KEYS_MAX);
 }
 
+static enum err note_creation(struct access_editor *editor, json_t *options)
+{
+    bool is_known = false; /* an older host would keep the time when it replaces the secret */
+    TRY(accounts_are_available(editor->io, editor->meta, &is_known));
+    if (is_known)
+        (void)json_object_set_new(options, "created", key_options_time(io_wall_ms(editor->io)));
+    return OK;
+}
+
 /* ERR_STALE: the key was changed concurrently. */
 static enum err store_once(struct access_editor *editor, struct key_request *request)
 {
@@ -215,6 +224,8 @@ static enum err store_once(struct access_editor *editor, struct key_request *req
         delegation_change_key(editor->io, editor->meta, request->delegation, &change,
                               stored.options, request->changes, &failure);
     TRY(access_check_delegation(editor, error, &failure));
+    if (change.sets_secret)
+        TRY(note_creation(editor, stored.options));
     AUTO_STRING text =
         json_object_size(stored.options) > 0 ? json_dumps(stored.options, JSON_COMPACT) : NULL;
     enum err err = meta_key_replace(editor->io, editor->meta, key, slice_of_text(text),

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "gateway/external_identity.h"
+#include "gateway/key_uses.h"
 #include "gateway/permissions.h"
 #include "gateway/revocations.h"
 #include "meta/key_options.h"
@@ -170,7 +171,8 @@ enum err key_limits_load(struct io *io, struct meta_client *meta, const struct i
 }
 
 static enum err describe(struct io *io, struct meta_client *meta, const struct identity *key,
-                         const json_t *lineage, json_t **out_description)
+                         const json_t *lineage, const struct key_uses *uses,
+                         json_t **out_description)
 {
     AUTO_VALUE(key_limits) limits = {0};
     json_t *description = json_array_get(lineage, 0);
@@ -193,6 +195,9 @@ static enum err describe(struct io *io, struct meta_client *meta, const struct i
         (void)json_object_set_new(description, "disabled", json_true());
     if (limits.expires_ms != 0)
         (void)json_object_set_new(description, "expires", key_options_time(limits.expires_ms));
+    uint64_t used_ms = key_uses_find(uses, key);
+    if (used_ms != 0)
+        (void)json_object_set_new(description, "last_used", key_options_time(used_ms));
     (void)json_object_del(description, "self_named");
     json_t *policy = json_object_get(description, "policy");
     if (strcmp(text_of(policy, S3_POLICY_DIALECT), "aws") != 0)
@@ -205,12 +210,15 @@ enum err key_describe(struct io *io, struct meta_client *meta, const struct iden
                       json_t **out_description)
 {
     json_auto_t *lineage = NULL;
+    AUTO_VALUE(key_uses) uses = {0};
     TRY(key_lineage_load(io, meta, key, &lineage));
-    return describe(io, meta, key, lineage, out_description);
+    TRY(key_uses_load_one(io, meta, key, &uses));
+    return describe(io, meta, key, lineage, &uses, out_description);
 }
 
 enum err key_describe_listed(struct io *io, struct meta_client *meta,
-                             const struct access_record *listed, json_t **out_description)
+                             const struct access_record *listed, const struct key_uses *uses,
+                             json_t **out_description)
 {
     AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
     json_auto_t *lineage = json_array();
@@ -222,5 +230,5 @@ enum err key_describe_listed(struct io *io, struct meta_client *meta,
         return FAIL(ERR_CORRUPT, "cannot parse the options of a key access_key=%s", key.access_key);
     append_link(&key, json_incref(options), lineage);
     TRY(key_lineage_extend(io, meta, json_object_get(options, "maker"), lineage));
-    return describe(io, meta, &key, lineage, out_description);
+    return describe(io, meta, &key, lineage, uses, out_description);
 }

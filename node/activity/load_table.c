@@ -22,6 +22,9 @@ struct tally {
     struct load load; /* without requests: unused */
     bool exists;
     char name[LOAD_NAME_BYTES_MAX + 1];
+    uint64_t team;       /* a hash */
+    uint64_t charged_id; /* of the bucket of `charged`; 0: that is unused */
+    struct meter_reading charged;
 };
 
 struct windows {
@@ -38,7 +41,7 @@ struct set {
     pthread_mutex_t mutex;
     uint64_t tick;
     unsigned count;
-    uint64_t hashes[WAYS], weights[WAYS];
+    uint64_t hashes[WAYS], weights[WAYS], teams[WAYS];
     struct entry *entries[WAYS];
     struct windows *replaced; /* the sum of former entries, or NULL */
 };
@@ -50,13 +53,15 @@ struct cache {
 
 struct load_table {
     struct set sets[SETS];
+    struct meter *meter;
     unsigned cache_count;
     struct cache caches[];
 };
 
-struct load_table *load_table_new(unsigned reactor_count)
+struct load_table *load_table_new(unsigned reactor_count, struct meter *meter)
 {
     struct load_table *table = mem_alloc(sizeof *table + reactor_count * sizeof(struct cache));
+    table->meter = meter;
     table->cache_count = reactor_count;
     for (unsigned i = 0; i < reactor_count; i++)
         pthread_mutex_init(&table->caches[i].mutex, NULL);
@@ -82,15 +87,29 @@ void load_table_free(struct load_table *table)
 
 /* --- counting --- */
 
-static unsigned make_room(struct set *set)
+/* The lightest way of the accounts that have the most, with the newcomer. */
+static unsigned choose_victim(const struct set *set, uint64_t newcomer)
+{
+    unsigned victim = 0, most = 0;
+    for (unsigned way = 0; way < WAYS; way++) {
+        unsigned share = set->teams[way] == newcomer;
+        for (unsigned other = 0; other < WAYS; other++)
+            share += set->teams[other] == set->teams[way];
+        if (share > most || (share == most && set->weights[way] < set->weights[victim])) {
+            victim = way;
+            most = share;
+        }
+    }
+    return victim;
+}
+
+static unsigned make_room(struct set *set, uint64_t team)
 {
     if (set->count < WAYS) {
         set->entries[set->count] = mem_new(struct entry);
         return set->count++;
     }
-    unsigned lightest = 0;
-    for (unsigned way = 1; way < WAYS; way++)
-        lightest = set->weights[way] < set->weights[lightest] ? way : lightest;
+    unsigned lightest = choose_victim(set, team);
     if (set->replaced == NULL)
         set->replaced = mem_new(struct windows);
     struct entry *entry = set->entries[lightest];
@@ -113,7 +132,8 @@ static bool store(struct load_table *table, const struct tally *tally)
            (set->hashes[way] != tally->hash || strcmp(set->entries[way]->name, tally->name) != 0))
         way++;
     if (way == set->count && tally->exists) {
-        way = make_room(set);
+        way = make_room(set, tally->team);
+        set->teams[way] = tally->team;
         set->hashes[way] = tally->hash;
         memcpy(set->entries[way]->name, tally->name, sizeof tally->name);
     }
@@ -130,11 +150,38 @@ static bool store(struct load_table *table, const struct tally *tally)
     return is_known;
 }
 
+static void drain_charges(struct load_table *table, struct tally *tally)
+{
+    if (tally->charged_id == 0)
+        return;
+    meter_add(table->meter, &tally->charged);
+    memset(tally->charged.counts, 0, sizeof tally->charged.counts);
+    tally->charged_id = 0;
+}
+
+static void add_charge(struct load_table *table, struct tally *tally, struct request_charge charge,
+                       const struct load *load)
+{
+    struct meter_reading *charged = &tally->charged;
+    if (tally->charged_id != charge.bucket->id) { /* the name can have passed to another account */
+        drain_charges(table, tally);
+        tally->charged_id = charge.bucket->id;
+        memcpy(charged->owner, charge.bucket->owner, sizeof charged->owner);
+        memcpy(charged->bucket, charge.bucket->name, sizeof charged->bucket);
+    }
+    charged->counts[charge.kind] += load->requests;
+    charged->counts[METER_BYTES_IN] += load->received_bytes;
+    charged->counts[METER_BYTES_OUT] += load->sent_bytes;
+}
+
 static void drain(struct load_table *table, struct tally *tally)
 {
+    drain_charges(table, tally);
     if (tally->load.requests > 0 && !store(table, tally)) {
-        struct tally unnamed = {hash64_of(SLICE_LITERAL(LOAD_NO_NAME)), tally->load, true,
-                                LOAD_NO_NAME};
+        struct tally unnamed = {.hash = hash64_of(SLICE_LITERAL(LOAD_NO_NAME)),
+                                .load = tally->load,
+                                .exists = true,
+                                .name = LOAD_NO_NAME};
         bool stored = store(table, &unnamed);
         assert(stored);
     }
@@ -142,11 +189,12 @@ static void drain(struct load_table *table, struct tally *tally)
     tally->exists = false;
 }
 
-void load_table_add(struct load_table *table, unsigned reactor, struct slice name, bool exists,
+void load_table_add(struct load_table *table, unsigned reactor, const struct load_source *source,
                     const struct load *load)
 {
     assert(reactor < table->cache_count);
     assert(load->requests > 0);
+    struct slice name = source->name;
     if (name.bytes == 0 || name.bytes > LOAD_NAME_BYTES_MAX)
         name = SLICE_LITERAL(LOAD_NO_NAME);
     uint64_t hash = hash64_of(name);
@@ -160,12 +208,17 @@ void load_table_add(struct load_table *table, unsigned reactor, struct slice nam
         tally->name[name.bytes] = '\0';
     }
     load_add(&tally->load, load);
-    tally->exists |= exists;
+    if (source->exists && !tally->exists) {
+        tally->exists = true;
+        tally->team = source->team.bytes > 0 ? hash64_of(source->team) : 0;
+    }
+    if (source->charge.bucket != NULL)
+        add_charge(table, tally, source->charge, load);
     pthread_mutex_unlock(&cache->mutex);
 }
 
 /* Names that exist go first, so that those of all reactors are known to the rest. */
-static void drain_caches(struct load_table *table)
+void load_table_drain(struct load_table *table)
 {
     for (unsigned i = 0; i < 2 * table->cache_count; i++) {
         struct cache *cache = &table->caches[i % table->cache_count];
@@ -189,7 +242,7 @@ static void advance(struct windows *windows, uint64_t tick)
 
 void load_table_tick(struct load_table *table)
 {
-    drain_caches(table);
+    load_table_drain(table);
     for (struct set *set = table->sets; set < table->sets + SETS; set++) {
         pthread_mutex_lock(&set->mutex);
         set->tick++;
@@ -214,7 +267,7 @@ static void add_period(struct load *sum, const struct windows *windows, enum loa
 
 void load_table_read(struct load_table *table, enum load_period period, struct load_list *list)
 {
-    drain_caches(table);
+    load_table_drain(table);
     for (struct set *set = table->sets; set < table->sets + SETS; set++) {
         pthread_mutex_lock(&set->mutex);
         for (unsigned way = 0; way < set->count; way++) {

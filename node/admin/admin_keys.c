@@ -6,8 +6,10 @@
 #include "base/mem.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/key_options.h"
+#include "gateway/key_uses.h"
 #include "meta/key_options.h"
 #include "node/audit.h"
+#include "node/metering.h"
 #include "runtime/deadline.h"
 #include "runtime/fan_out.h"
 #include "s3/minio_policy.h"
@@ -37,6 +39,7 @@ struct key_page {
     struct meta_client *meta;
     const struct account_id *scope;
     struct slice user;
+    const struct key_uses *uses;
     const struct access_record *records;
     json_t *keys[META_ACCESS_LIST_MAX];
 };
@@ -49,7 +52,7 @@ static enum err describe_listed(struct io *io, uint32_t index, void *context)
     if ((page->user.data != NULL && !slice_equal(user, page->user)) ||
         (account_is_team(page->scope) && local.bytes == user.bytes))
         return OK;
-    enum err err = key_describe_listed(io, page->meta, listed, &page->keys[index]);
+    enum err err = key_describe_listed(io, page->meta, listed, page->uses, &page->keys[index]);
     if (err == OK && account_is_team(page->scope)) /* only memory can fail */
         (void)json_object_set_new(page->keys[index], "user",
                                   json_stringn((const char *)local.data, local.bytes));
@@ -57,10 +60,10 @@ static enum err describe_listed(struct io *io, uint32_t index, void *context)
 }
 
 /* The keys that need further reads make them together, and so share round trips. */
-static enum err add_page(struct io *io, struct meta_client *meta, const struct account_id *scope,
-                         struct slice user, const struct access_page *listed, json_t *keys)
+static enum err add_page(struct io *io, struct key_page page, const struct access_page *listed,
+                         json_t *keys)
 {
-    struct key_page page = {.meta = meta, .scope = scope, .user = user, .records = listed->records};
+    page.records = listed->records;
     enum err err = fan_out_try(io, listed->count, META_ACCESS_LIST_MAX, describe_listed, &page);
     for (uint32_t i = 0; i < listed->count; i++)
         (void)json_array_append_new(keys, page.keys[i]); /* NULL is skipped */
@@ -78,13 +81,23 @@ struct selection admin_select_keys(struct slice user, const struct account_id *s
 enum err admin_keys_add(struct io *io, struct meta_client *meta, const struct account_id *scope,
                         struct slice user, struct slice after, size_t max, json_t *keys)
 {
+    AUTO_VALUE(key_uses) uses = {0};
+    TRY(key_uses_load(io, meta, &uses));
+    return admin_keys_add_with(io, meta, scope, user, after, max, &uses, keys);
+}
+
+enum err admin_keys_add_with(struct io *io, struct meta_client *meta,
+                             const struct account_id *scope, struct slice user, struct slice after,
+                             size_t max, const struct key_uses *uses, json_t *keys)
+{
+    struct key_page wanted = {.meta = meta, .scope = scope, .user = user, .uses = uses};
     AUTO(access_page) page = NULL;
     AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
     struct selection selection = admin_select_keys(user, scope, &terms);
     do {
         AUTO(access_page) former = TAKE(page); /* holds `after` */
         TRY(meta_access_select(io, meta, ACCESS_KEY, selection, after, &page));
-        TRY(add_page(io, meta, scope, user, page, keys));
+        TRY(add_page(io, wanted, page, keys));
         if (page->truncated)
             after = page->records[page->count - 1].name;
     } while (page->truncated && json_array_size(keys) < max);
@@ -133,6 +146,8 @@ static struct admin_result list_all_keys(struct io *io, struct meta_client *meta
 
 struct admin_result admin_list_keys(struct io *io, const struct admin_call *call)
 {
+    /* Otherwise they appear within seconds, as those of the other hosts do. */
+    (void)WITH_TIMEOUT(io, IO_NS_PER_S, metering_store_key_uses(io, call->node));
     if (admin_query_text(call->query, "user").data == NULL)
         return list_all_keys(io, call->meta, admin_account(call),
                              admin_query_text(call->query, "after"));

@@ -13,6 +13,11 @@ enum err admin_key_describe(struct io *io, struct meta_client *meta, struct slic
  * data, only its keys are added. */
 enum err admin_keys_add(struct io *io, struct meta_client *meta, const struct account_id *scope,
                         struct slice user, struct slice after, size_t max, json_t *keys);
+struct key_uses;
+/* The same for a caller that has done key_uses_load. */
+enum err admin_keys_add_with(struct io *io, struct meta_client *meta,
+                             const struct account_id *scope, struct slice user, struct slice after,
+                             size_t max, const struct key_uses *uses, json_t *keys);
 /* The array of such objects, which the caller releases. Reads the keys of all users. */
 enum err admin_keys_of(struct io *io, struct meta_client *meta, const struct account_id *scope,
                        struct slice user, json_t **out_keys);

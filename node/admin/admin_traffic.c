@@ -195,6 +195,10 @@ struct admin_result admin_show_traffic_metrics(struct io *io, const struct admin
     node_traffic_rank_own(call->node, LOAD_TABLE_NAMES_MAX, &ranking);
     render_list(&text, "bucket", &ranking.lists[LOAD_OF_BUCKETS]);
     render_list(&text, "user", &ranking.lists[LOAD_OF_USERS]);
+    AUTO_VALUE(load_list) teams = {0};
+    node_traffic_of_teams(call->node, &teams);
+    if (teams.count > 0)
+        render_list(&text, "account", &teams);
     assert(!text.overflow);
     exchange_header_text(call->exchange, "Content-Type",
                          "text/plain; version=0.0.4; charset=utf-8");

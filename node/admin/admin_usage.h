@@ -11,8 +11,9 @@ struct admin_result admin_usage_of(struct io *io, struct node *node, struct slic
 
 /* --- usage_metrics.c --- */
 
-/* The metrics of the first META_BUCKET_USAGE_LIST_MAX buckets. They have a route of their own
- * because /metrics needs neither credentials nor a quorum, and must not reveal bucket names. */
+/* The metrics of at most META_BUCKET_USAGE_LIST_MAX buckets: the first ones of each account, in
+ * equal shares. They have a route of their own because /metrics needs neither credentials nor a
+ * quorum, and must not reveal bucket names. */
 admin_route_fn admin_show_bucket_metrics;
 /* The response to ERR_QUOTA of gateway/budget.h. */
 struct admin_result admin_refuse_budget(const char *action, uint64_t missing_bytes);

@@ -4,11 +4,17 @@
 
 #include "admin_json.h"
 #include "admin_snapshots.h"
+#include "base/compare.h"
 #include "base/mem.h"
 #include "meta/quota.h"
+#include "meta/retained.h"
+#include "runtime/deadline.h"
+#include "runtime/fan_out.h"
+#include "s3/json_fields.h"
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define READ_TIMEOUT_NS (5 * IO_NS_PER_S) /* below the default timeout of a scrape */
 
@@ -107,20 +113,106 @@ static void render(const struct bucket_report_page *page, const struct snapshot_
     bytes_append_format(out, "shale_bucket_metrics_truncated %d\n", page->next[0] != '\0');
 }
 
+/* --- more buckets than fit --- */
+
+enum { SHOWN_MAX = META_BUCKET_USAGE_LIST_MAX, READS_AT_ONCE = 32 };
+
+struct choice {
+    struct meta_client *meta;
+    struct candidate {
+        uint64_t rank; /* among the buckets of its account */
+        struct bucket bucket;
+    } of[2 * SHOWN_MAX];
+    uint32_t count;
+    uint64_t deadline_ns;
+    struct bucket_report *reports; /* one for each, as the next */
+    struct snapshot_space *spaces;
+};
+
+static int compare_candidates(const void *left, const void *right)
+{
+    const struct candidate *a = left, *b = right;
+    return a->rank != b->rank ? (a->rank > b->rank) - (a->rank < b->rank)
+                              : strcmp(a->bucket.name, b->bucket.name);
+}
+
+static void keep_first(struct choice *choice)
+{
+    qsort(choice->of, choice->count, sizeof *choice->of, compare_candidates);
+    choice->count = MIN(choice->count, (uint32_t)SHOWN_MAX);
+}
+
+static enum err choose(struct io *io, struct choice *choice)
+{
+    AUTO_VALUE(bucket_iterator) buckets = {.client = choice->meta};
+    json_auto_t *counts = json_object();
+    while (bucket_iterator_next(io, &buckets)) {
+        if (bucket_is_hidden(buckets.bucket))
+            continue;
+        struct account_id account = account_of_owner(buckets.bucket->owner);
+        uint64_t rank = number_of(counts, account.number);
+        (void)json_object_set_new(counts, account.number, admin_json_number(rank + 1));
+        choice->of[choice->count++] = (struct candidate){rank, *buckets.bucket};
+        if (choice->count == 2 * SHOWN_MAX)
+            keep_first(choice);
+    }
+    keep_first(choice);
+    return buckets.err;
+}
+
+static void read_chosen(struct io *io, uint32_t index, void *context)
+{
+    const struct choice *choice = context;
+    const struct bucket *bucket = &choice->of[index].bucket;
+    SCOPED_DETACHED_DEADLINE(io, choice->deadline_ns);
+    if (io_now_ns(io) < choice->deadline_ns &&
+        meta_bucket_usage_find(io, choice->meta, bucket, &choice->reports[index]) == OK)
+        choice->spaces[index] = admin_snapshot_space_of(io, choice->meta, bucket->id);
+}
+
+/* Replace the buckets of the page. One that cannot be read in time is shown as not ready. */
+static enum err share_page(struct io *io, struct meta_client *meta, struct bucket_report_page *page,
+                           struct snapshot_space *spaces)
+{
+    AUTO_FREE struct choice *choice = mem_new(struct choice);
+    choice->meta = meta;
+    choice->deadline_ns = io_deadline(io);
+    choice->reports = page->reports;
+    choice->spaces = spaces;
+    TRY(choose(io, choice));
+    page->count = choice->count;
+    for (uint32_t i = 0; i < choice->count; i++) {
+        page->reports[i] = (struct bucket_report){.state = BUCKET_USAGE_UNAVAILABLE};
+        memcpy(page->reports[i].name, choice->of[i].bucket.name, sizeof page->reports[i].name);
+    }
+    return fan_out(io, choice->count, READS_AT_ONCE, read_chosen, choice);
+}
+
+/* --- the route --- */
+
+static enum err read_buckets(struct io *io, struct meta_client *meta,
+                             struct bucket_report_page **out_page, struct snapshot_space *spaces)
+{
+    SCOPED_DETACHED_TIMEOUT(io, READ_TIMEOUT_NS);
+    AUTO(bucket_report_page) page = NULL;
+    AUTO_VALUE(access_iterator) accounts = {.client = meta, .kind = ACCESS_ACCOUNT};
+    bool has_accounts = false;
+    TRY(meta_bucket_usage_list(io, meta, slice_of(NULL, 0), &page));
+    if (page->next[0] != '\0')
+        TRY(accounts_are_available(io, meta, &has_accounts));
+    if (has_accounts && access_iterator_next(io, &accounts))
+        TRY(share_page(io, meta, page, spaces));
+    else
+        admin_find_snapshot_space(io, meta, slice_of(NULL, 0), page->reports, page->count, spaces);
+    *out_page = TAKE(page);
+    return OK;
+}
+
 void admin_show_bucket_metrics(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
     AUTO(bucket_report_page) page = NULL;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + READ_TIMEOUT_NS);
-    enum err err =
-        meta_bucket_usage_list(io, node_meta_client(admin->node), slice_of(NULL, 0), &page);
-    struct snapshot_space *spaces = NULL;
-    if (err == OK) {
-        spaces = mem_alloc_array(page->count, sizeof *spaces);
-        admin_find_snapshot_space(io, node_meta_client(admin->node), slice_of(NULL, 0),
-                                  page->reports, page->count, spaces);
-    }
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    if (err != OK) {
+    AUTO_FREE struct snapshot_space *spaces = mem_alloc_array(SHOWN_MAX, sizeof *spaces);
+    if (read_buckets(io, node_meta_client(admin->node), &page, spaces) != OK) {
         admin_respond_error(io, exchange, 503,
                             "cannot read the usage: the metadata is unavailable; retry when the "
                             "cluster has a quorum");
@@ -128,7 +220,6 @@ void admin_show_bucket_metrics(struct io *io, const struct admin *admin, struct 
     }
     AUTO_VALUE(bytes) text = {.max = TEXT_BYTES_MAX};
     render(page, spaces, &text);
-    mem_free(spaces);
     assert(!text.overflow);
     exchange_header_text(exchange, "Content-Type", "text/plain; version=0.0.4; charset=utf-8");
     (void)exchange_respond(io, exchange, 200, bytes_slice(&text)); /* fails if the client left */

@@ -6,13 +6,15 @@
  *
  * The policy acts like a session policy: the key has the rights that both it and the user have.
  * The last three exist from feature level 11 on; see gateway/delegation.h, key_lineage.h and
- * public_key.h. From level 15, the server adds "self_named": true if its user chose the name. */
+ * public_key.h. From level 15, the server adds "self_named": true if its user chose the name,
+ * and "created": TIME whenever the key gets a secret. */
 #pragma once
 #include "gateway/policy_submit.h"
 
 #include <jansson.h>
 
 struct cache;
+struct key_uses;
 
 /* The options that authentication enforces. Zero: none. */
 struct key_limits {
@@ -41,14 +43,16 @@ enum err key_options_load(struct io *io, struct meta_client *meta, const struct 
 enum err key_limits_load(struct io *io, struct meta_client *meta, const struct identity *key,
                          struct key_limits *limits);
 
-/* The options as the admin API shows them, with "access_key" and "user". "maker" is an access key,
- * and "disabled" and "expires" take the makers into account. */
+/* The options as the admin API shows them, with "access_key", "user" and, if a use is recorded,
+ * "last_used". "maker" is an access key, and "disabled" and "expires" take the makers into
+ * account. */
 enum err key_describe(struct io *io, struct meta_client *meta, const struct identity *key,
                       json_t **out_description);
 /* The same for a key from meta_access_select. Only a derived key and one of an external user need
  * further reads. */
 enum err key_describe_listed(struct io *io, struct meta_client *meta,
-                             const struct access_record *listed, json_t **out_description);
+                             const struct access_record *listed, const struct key_uses *uses,
+                             json_t **out_description);
 
 /* Apply the fields of `changes` to `options`; null removes an option.
  * S3_INVALID_ARGUMENT and S3_MALFORMED_POLICY explain in `failure` what is wrong. */

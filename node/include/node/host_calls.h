@@ -13,6 +13,7 @@ enum host_call_kind {
     HOST_CALL_TRACE,
     HOST_CALL_REPORT,
     HOST_CALL_OPERATIONS,
+    HOST_CALL_STORE_USAGE,
     HOST_CALL_END,
 };
 

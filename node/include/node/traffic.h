@@ -45,3 +45,5 @@ void node_traffic_rank(struct io *io, struct node *node, struct callees *callees
                        struct ranking *ranking);
 /* The same with all the names of this host alone. */
 void node_traffic_rank_own(struct node *node, uint32_t limit, struct ranking *ranking);
+/* Add a row for each team, with the total load of its buckets on this host. */
+void node_traffic_of_teams(struct node *node, struct load_list *list);

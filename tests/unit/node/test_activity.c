@@ -23,11 +23,12 @@ static uint64_t requests_in(struct load_table *table, enum load_period period)
 static void a_late_heavy_name_stands_out_among_too_many(void **state)
 {
     (void)state;
-    AUTO(load_table) table = load_table_new(2);
+    AUTO(load_table) table = load_table_new(2, NULL);
     AUTO_VALUE(load_list) list = {0};
     for (unsigned i = 0; i < 100000; i++) {
         AUTO_STRING name = mem_format("user%u", i >= 50000 && i % 50 == 0 ? 99999 : i % 20000);
-        load_table_add(table, i % 2, slice_of_text(name), true, &ONE);
+        load_table_add(table, i % 2,
+                       &(struct load_source){.name = slice_of_text(name), .exists = true}, &ONE);
     }
     load_table_read(table, LOAD_TOTAL, &list);
     assert_int_equal(list.count, 1024);
@@ -37,12 +38,33 @@ static void a_late_heavy_name_stands_out_among_too_many(void **state)
     assert_int_equal(requests_in(table, LOAD_MINUTE), 100000);
 }
 
+static void a_team_does_not_crowd_out_another(void **state)
+{
+    (void)state;
+    AUTO(load_table) table = load_table_new(1, NULL);
+    AUTO_VALUE(load_list) list = {0};
+    for (unsigned i = 0; i < 20000; i++) {
+        bool is_quiet = i % 200 == 0;
+        AUTO_STRING name = mem_format("%s%u", is_quiet ? "lab" : "shop", i);
+        struct load_source source = {.name = slice_of_text(name),
+                                     .exists = true,
+                                     .team = slice_of_text(is_quiet ? "lab" : "shop")};
+        load_table_add(table, 0, &source, &(struct load){.requests = is_quiet ? 1 : 1000});
+    }
+    load_table_read(table, LOAD_TOTAL, &list);
+    unsigned quiet_count = 0;
+    for (uint32_t i = 0; i < list.count; i++)
+        quiet_count += list.rows[i].name[0] == 'l';
+    assert_int_equal(quiet_count, 100);
+}
+
 static void requests_leave_their_periods(void **state)
 {
     (void)state;
-    AUTO(load_table) table = load_table_new(1);
+    AUTO(load_table) table = load_table_new(1, NULL);
     for (unsigned seconds = 10; seconds <= 9000; seconds += 10) {
-        load_table_add(table, 0, SLICE_LITERAL("a"), true, &(struct load){.requests = 10});
+        load_table_add(table, 0, &(struct load_source){.name = SLICE_LITERAL("a"), .exists = true},
+                       &(struct load){.requests = 10});
         assert_int_equal(requests_in(table, LOAD_MINUTE), seconds < 70 ? seconds : 70);
         load_table_tick(table);
         assert_int_equal(requests_in(table, LOAD_MINUTE), seconds < 60 ? seconds : 60);
@@ -161,6 +183,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_late_heavy_name_stands_out_among_too_many),
+        cmocka_unit_test(a_team_does_not_crowd_out_another),
         cmocka_unit_test(requests_leave_their_periods),
         cmocka_unit_test(the_history_is_the_last_hour),
         cmocka_unit_test(a_full_queue_counts_and_an_abandoned_one_expires),

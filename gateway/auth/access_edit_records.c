@@ -36,6 +36,8 @@ static enum err require_record(struct access_editor *editor, const struct list_t
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
     enum access_kind kind = type->kind;
     enum err err = OK;
+    if (kind == ACCESS_POLICY && provides && permissions_managed(name).data != NULL)
+        TRY(access_require_accounts(editor)); /* earlier releases do not have these */
     if (!permissions_policy_name_is_valid(name))
         err = ERR_NOT_FOUND;
     else if (kind == ACCESS_POLICY && provides)

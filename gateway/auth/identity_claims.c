@@ -104,6 +104,9 @@ json_t *identity_claims_of_token(json_t *token)
                                user, "aws:userid", user);
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
         copy_claim(claims, keys[i], token);
+    json_t *audiences = json_object_get(token, "aud");
+    if (json_is_array(audiences)) /* MinIO has no value for it then, but a trust policy needs one */
+        set_values(claims, "alias:jwt:aud", json_incref(audiences));
     return claims;
 }
 

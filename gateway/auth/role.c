@@ -1,14 +1,15 @@
 /* See role.h. */
 #include "role.h"
 
+#include "access_edit_private.h"
 #include "access_records.h"
 #include "base/mem.h"
 #include "caller.h"
 #include "decision.h"
 #include "external_user.h"
-#include "gateway/access_edit.h"
 #include "s3/json_fields.h"
 #include "s3/policy_service.h"
+#include "s3/statement.h"
 
 /* What a role's ARN names. */
 struct named_role {
@@ -67,6 +68,19 @@ static enum s3_error refuse(struct context *context, const char *action, struct 
                        action, SLICE_PRINT(slice_first(arn, SHOWN_BYTES_MAX)));
 }
 
+/* The condition keys aws:ResourceTag/KEY. */
+static bool role_value(void *context, struct slice name, uint32_t index, struct slice *out_value)
+{
+    const struct named_role *role = context;
+    struct slice stem = SLICE_LITERAL("aws:ResourceTag/"), key = slice_skip(name, stem.bytes);
+    if (index > 0 || !slice_equal_nocase(slice_first(name, stem.bytes), stem))
+        return false;
+    const json_t *value =
+        json_object_getn(json_object_get(role->record, "tags"), (const char *)key.data, key.bytes);
+    *out_value = slice_of(json_string_value(value), json_string_length(value));
+    return value != NULL;
+}
+
 static enum s3_error ask_trust(const struct named_role *role, struct s3_policy_question question,
                                bool *out_admits)
 {
@@ -122,11 +136,11 @@ enum s3_error role_admit_caller(struct io *io, struct context *context,
                                 const struct role_request *request, struct role_grant *out_grant)
 {
     struct bucket none = {0};
-    struct request_details details = {.role = request};
+    AUTO_VALUE(named_role) role = {0};
+    struct request_details details = {.role = request, .value = role_value, .value_context = &role};
     AUTO_VALUE(policy_values)
     values = decision_values(io, context, &none, S3_KEYS_ASSUME_ROLE, &details);
     struct s3_policy_question question = decision_question(&values, STS_ASSUME_ROLE);
-    AUTO_VALUE(named_role) role = {0};
     TRY(s3_error_from(find_role(io, context, request->arn, &role), "role"));
     *out_grant = (struct role_grant){.account = role.account, .seconds_max = ROLE_SECONDS_MAX};
     if (!is_role(&role))
@@ -149,6 +163,7 @@ enum s3_error role_admit_caller(struct io *io, struct context *context,
 /* --- web identities --- */
 
 struct token_values {
+    struct named_role *role;
     const json_t *claims;
     struct slice provider;
     bool is_uncertain; /* a condition has asked for a claim that was too long to be kept */
@@ -161,10 +176,13 @@ static bool token_value(void *context, struct slice name, uint32_t index, struct
     struct slice claim = slice_skip(name, token->provider.bytes);
     if (!slice_equal_nocase(slice_first(name, token->provider.bytes), token->provider) ||
         !slice_starts_with(claim, SLICE_LITERAL(":")))
-        return false;
+        return role_value(token->role, name, index, out_value);
     AUTO_STRING member = mem_format("jwt%.*s", SLICE_PRINT(claim));
     const struct s3_policy_key *key = s3_policy_key_find(slice_of_text(member));
     const json_t *values = key != NULL ? json_object_get(token->claims, key->name) : NULL;
+    const json_t *audiences = json_object_get(token->claims, "alias:jwt:aud");
+    if (audiences != NULL && key != NULL && strcmp(key->name, "jwt:aud") == 0)
+        values = audiences;
     const json_t *value = json_array_get(values, index);
     token->is_uncertain |= json_is_null(values);
     *out_value = slice_of(json_string_value(value), json_string_length(value));
@@ -187,7 +205,8 @@ enum s3_error role_admit_identity(struct io *io, struct context *context,
                                   const struct external_identity *identity,
                                   const struct role_request *request, struct role_grant *out_grant)
 {
-    struct token_values token = {identity->claims, provider_of(identity->claims), false};
+    AUTO_VALUE(named_role) role = {0};
+    struct token_values token = {&role, identity->claims, provider_of(identity->claims), false};
     struct bucket none = {0};
     struct request_details details = {
         .role = request, .value = token_value, .value_context = &token};
@@ -198,7 +217,6 @@ enum s3_error role_admit_identity(struct io *io, struct context *context,
                                           .value = policy_value,
                                           .alias = policy_alias,
                                           .context = &values};
-    AUTO_VALUE(named_role) role = {0};
     bool is_trusted = false;
     TRY(s3_error_from(find_role(io, context, request->arn, &role), "role"));
     *out_grant = (struct role_grant){.account = role.account, .seconds_max = ROLE_SECONDS_MAX};
@@ -212,4 +230,66 @@ enum s3_error role_admit_identity(struct io *io, struct context *context,
     TRY(s3_error_from(err, "external user"));
     *out_grant = grant_of(&role);
     return S3_OK;
+}
+
+/* --- changing the trust --- */
+
+/* Appends the statement once for each of its principals, without its Sid. */
+static void split_statement(json_t *statement, json_t *parts)
+{
+    json_auto_t *principals = json_incref(json_object_get(statement, "Principal"));
+    const char *type = NULL;
+    json_t *names = NULL;
+    (void)json_object_del(statement, "Sid"); /* it can be absent */
+    (void)statement_list(statement, "Action");
+    if (!json_is_object(principals))
+        (void)json_array_append(parts, statement); /* only memory can fail, also below */
+    json_object_foreach(principals, type, names)
+    {
+        names = statement_list(principals, type);
+        for (size_t i = 0; i < json_array_size(names); i++) {
+            const char *name = statement_text(names, i);
+            if (slice_starts_with(slice_of_text(name), SLICE_LITERAL(STATEMENT_REMOVED_PREFIX)))
+                continue;
+            json_t *part = json_copy(statement);
+            (void)json_object_set_new(part, "Principal", json_pack("{s:s}", type, name));
+            (void)json_array_append_new(parts, part);
+        }
+    }
+}
+
+static json_t *parts_of(const json_t *trust, bool denies)
+{
+    json_auto_t *copy = json_deep_copy(trust);
+    json_t *statements = statement_list(copy, "Statement"), *parts = json_array();
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        if (statement_denies(json_array_get(statements, i)) == denies)
+            split_statement(json_array_get(statements, i), parts);
+    }
+    return parts;
+}
+
+/* Whether `whole` has each Allow of `some`, or with `denies` each Deny. */
+static bool includes(const json_t *whole, const json_t *some, bool denies)
+{
+    json_auto_t *present = parts_of(whole, denies);
+    json_auto_t *wanted = parts_of(some, denies);
+    bool is_found = true;
+    for (size_t i = 0; is_found && i < json_array_size(wanted); i++) {
+        is_found = false;
+        for (size_t k = 0; !is_found && k < json_array_size(present); k++)
+            is_found = json_equal(json_array_get(wanted, i), json_array_get(present, k));
+    }
+    return is_found;
+}
+
+void role_set_trust(struct access_editor *editor, json_t *record, const json_t *trust)
+{
+    const json_t *former = json_object_get(record, "trust");
+    assert(former != NULL);
+    /* The Version decides whether ${...} is a variable. */
+    if (strcmp(text_of(former, "Version"), text_of(trust, "Version")) != 0 ||
+        !includes(trust, former, false) || !includes(former, trust, true))
+        (void)json_object_set_new(record, "id", json_integer((json_int_t)editor_new_id(editor)));
+    (void)json_object_set_new(record, "trust", json_deep_copy(trust));
 }

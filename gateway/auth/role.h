@@ -1,8 +1,10 @@
 /* Assuming a role: a user without keys, whose record has a trust policy (gateway/permissions.h).
  *
  * A refusal is S3_ACCESS_DENIED. In another account it is the same whether or not the role exists.
- * The trust is judged as it is now; a session is unusable while another is in force (I471). */
+ * The trust is judged as it is now; a session is unusable while another is in force (I471), and
+ * ends when the trust is narrowed. */
 #pragma once
+#include "gateway/access_edit.h"
 #include "gateway/external_identity.h"
 #include "identity_mapping.h"
 #include "policy_values.h"
@@ -23,3 +25,7 @@ enum s3_error role_admit_caller(struct io *io, struct context *context,
 enum s3_error role_admit_identity(struct io *io, struct context *context,
                                   const struct external_identity *identity,
                                   const struct role_request *request, struct role_grant *out_grant);
+
+/* Replace the trust policy in a role's record. A token does not record what its request has met,
+ * so all sessions end, unless the new policy only adds principals or Allow statements. */
+void role_set_trust(struct access_editor *editor, json_t *record, const json_t *trust);

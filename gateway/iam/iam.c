@@ -29,7 +29,7 @@ struct action {
     iam_action_fn *run; /* NULL: it lists what Shale never has */
     enum iam_type type;
     enum subject subject;
-    const char *parameters; /* beside the subject's name, each followed by a space */
+    const char *parameters; /* beside the subject's name, each followed by a space; ! if required */
     const char *list;       /* the element of that empty list */
 };
 
@@ -60,8 +60,8 @@ static enum s3_error list_aliases(struct iam_call *call)
     {"Delete" Type "Policy", iam_delete_inline, TYPE, NAMED, .parameters = "PolicyName "},         \
     {"List" Type "Policies", iam_list_inline, TYPE, NAMED, .parameters = PAGE}
 #define TAGS_OF(Type, TYPE, change)                                                                \
-    {"Tag" Type, change, TYPE, NAMED, .parameters = "Tags "},                                      \
-    {"Untag" Type, change, TYPE, NAMED, .parameters = "TagKeys "},                                 \
+    {"Tag" Type, change, TYPE, NAMED, .parameters = "!Tags "},                                     \
+    {"Untag" Type, change, TYPE, NAMED, .parameters = "!TagKeys "},                                \
     {"List" Type "Tags", iam_list_tags, TYPE, NAMED, .parameters = PAGE}
 
 static const struct action ACTIONS[] = {
@@ -76,9 +76,10 @@ static const struct action ACTIONS[] = {
 
     {"CreateAccessKey", iam_create_key, IAM_USER, NAMED_OR_ME, .parameters = ""},
     {"ListAccessKeys", iam_list_keys, IAM_USER, NAMED_OR_ME, .parameters = PAGE},
-    {"UpdateAccessKey", iam_update_key, IAM_USER, NAMED_OR_ME, .parameters = "AccessKeyId Status "},
-    {"DeleteAccessKey", iam_delete_key, IAM_USER, NAMED_OR_ME, .parameters = "AccessKeyId "},
-    {"GetAccessKeyLastUsed", iam_get_key_use, IAM_USER, OF_KEY, .parameters = "AccessKeyId "},
+    {"UpdateAccessKey", iam_update_key, IAM_USER, NAMED_OR_ME,
+     .parameters = "!AccessKeyId !Status "},
+    {"DeleteAccessKey", iam_delete_key, IAM_USER, NAMED_OR_ME, .parameters = "!AccessKeyId "},
+    {"GetAccessKeyLastUsed", iam_get_key_use, IAM_USER, OF_KEY, .parameters = "!AccessKeyId "},
 
     {"CreateGroup", iam_create, IAM_GROUP, NEW, .parameters = "Path "},
     {"GetGroup", iam_get_group, IAM_GROUP, NAMED, .parameters = PAGE},
@@ -93,7 +94,8 @@ static const struct action ACTIONS[] = {
      .parameters = "Path Tags AssumeRolePolicyDocument Description MaxSessionDuration "},
     {"GetRole", iam_get, IAM_ROLE, NAMED, .parameters = ""},
     {"UpdateRole", iam_update, IAM_ROLE, NAMED, .parameters = "Description MaxSessionDuration "},
-    {"UpdateRoleDescription", iam_update, IAM_ROLE, NAMED, .parameters = "Description "},
+    {"UpdateRoleDescription", iam_update_description, IAM_ROLE, NAMED,
+     .parameters = "!Description "},
     {"UpdateAssumeRolePolicy", iam_update_trust, IAM_ROLE, NAMED, .parameters = "PolicyDocument "},
     {"DeleteRole", iam_delete, IAM_ROLE, NAMED, .parameters = ""},
     {"ListRoles", iam_list, IAM_ROLE, ALL, .parameters = PAGE "PathPrefix "},
@@ -110,11 +112,11 @@ static const struct action ACTIONS[] = {
      .parameters = PAGE "PathPrefix EntityFilter PolicyUsageFilter "},
     {"CreatePolicyVersion", iam_create_version, IAM_POLICY, NAMED,
      .parameters = "PolicyDocument SetAsDefault "},
-    {"GetPolicyVersion", iam_get_version, IAM_POLICY, NAMED, .parameters = "VersionId "},
-    {"DeletePolicyVersion", iam_delete_version, IAM_POLICY, NAMED, .parameters = "VersionId "},
+    {"GetPolicyVersion", iam_get_version, IAM_POLICY, NAMED, .parameters = "!VersionId "},
+    {"DeletePolicyVersion", iam_delete_version, IAM_POLICY, NAMED, .parameters = "!VersionId "},
     {"ListPolicyVersions", iam_list_versions, IAM_POLICY, NAMED, .parameters = PAGE},
     {"SetDefaultPolicyVersion", iam_set_default_version, IAM_POLICY, NAMED,
-     .parameters = "VersionId "},
+     .parameters = "!VersionId "},
     TAGS_OF("Policy", IAM_POLICY, iam_change_policy_tags),
 
     {"ListAccountAliases", list_aliases, IAM_ACCOUNT, ALL, .parameters = PAGE},
@@ -165,10 +167,67 @@ static bool takes(const struct action *action, struct slice name)
     AUTO_STRING all =
         mem_format("Action Version %s%s", action->parameters, subject_parameter(action));
     for (struct slice rest = slice_of_text(all); rest.bytes > 0;) {
-        if (slice_equal(slice_take_field(&rest, ' '), name))
+        struct slice word = slice_take_field(&rest, ' ');
+        if (slice_equal(slice_skip(word, slice_starts_with(word, SLICE_LITERAL("!"))), name))
             return true;
     }
     return false;
+}
+
+/* A list is sent as NAME.member.N, or as NAME without a value if it is empty. */
+static struct slice list_name(struct slice name)
+{
+    bool is_member = slice_starts_with(name, SLICE_LITERAL("Tags.member.")) ||
+                     slice_starts_with(name, SLICE_LITERAL("TagKeys.member."));
+    return is_member ? slice_first(name, slice_find(name, '.')) : name;
+}
+
+/* XML cannot carry the other control characters. */
+static bool is_text(struct slice value)
+{
+    for (size_t i = 0; i < value.bytes; i++) {
+        if (value.data[i] < ' ' && memchr("\t\n\r", value.data[i], 3) == NULL)
+            return false;
+    }
+    return s3_utf8_valid(value);
+}
+
+static enum s3_error check_choice(struct iam_call *call, struct s3_pair pair)
+{
+    static const struct {
+        const char *name, *values;
+    } choices[] = {
+        {"AssignmentStatus", "Any Assigned Unassigned"},
+        {"EntityFilter", "User Role Group LocalManagedPolicy AWSManagedPolicy"},
+        {"OnlyAttached", "true false"},
+        {"PolicyUsageFilter", "PermissionsPolicy PermissionsBoundary"},
+        {"Scope", "All AWS Local"},
+        {"SetAsDefault", "true false"},
+        {"Status", "Active Inactive"},
+    };
+    for (size_t i = 0; i < COUNT_OF(choices); i++) {
+        bool is_valid = !slice_equal_text(pair.name, choices[i].name);
+        for (struct slice rest = slice_of_text(choices[i].values); !is_valid && rest.bytes > 0;)
+            is_valid = slice_equal(slice_take_field(&rest, ' '), pair.value);
+        if (!is_valid)
+            return IAM_FAIL(call, S3_VALIDATION_ERROR, "%s must be one of: %s.", choices[i].name,
+                            choices[i].values);
+    }
+    return S3_OK;
+}
+
+static enum s3_error check_required(struct iam_call *call, const struct action *action)
+{
+    for (struct slice rest = slice_of_text(action->parameters); rest.bytes > 0;) {
+        struct slice word = slice_take_field(&rest, ' ');
+        bool is_met = !slice_starts_with(word, SLICE_LITERAL("!"));
+        for (uint32_t i = 0; !is_met && i < call->form->count; i++)
+            is_met = slice_equal(list_name(call->form->pairs[i].name), slice_skip(word, 1));
+        if (!is_met)
+            return IAM_FAIL(call, S3_VALIDATION_ERROR, "%.*s is required.",
+                            SLICE_PRINT(slice_skip(word, 1)));
+    }
+    return S3_OK;
 }
 
 /* An ignored parameter, such as a permissions boundary, would grant more than was meant. */
@@ -180,8 +239,7 @@ static enum s3_error check_parameters(struct iam_call *call, const struct action
         return IAM_FAIL(call, S3_VALIDATION_ERROR, "Send the parameters in the body, not the URL.");
     for (uint32_t i = 0; i < form->count; i++) {
         struct slice name = form->pairs[i].name, value = form->pairs[i].value;
-        bool is_member = slice_starts_with(name, SLICE_LITERAL("Tags.member.")) ||
-                         slice_starts_with(name, SLICE_LITERAL("TagKeys.member."));
+        bool is_list = slice_equal_text(name, "Tags") || slice_equal_text(name, "TagKeys");
         bool is_repeated = false;
         for (uint32_t k = 0; k < i; k++)
             is_repeated |= slice_equal(form->pairs[k].name, name);
@@ -189,18 +247,18 @@ static enum s3_error check_parameters(struct iam_call *call, const struct action
             return IAM_FAIL(call, S3_NOT_IMPLEMENTED,
                             "Permissions boundaries are not implemented; attach a policy that "
                             "denies the rest instead.");
-        const char *fault =
-            !takes(action, is_member ? slice_first(name, slice_find(name, '.')) : name)
-                ? "is unknown"
-            : is_repeated                                                 ? "is repeated"
-            : !s3_utf8_valid(value) || slice_find(value, 0) < value.bytes ? "is not UTF-8 text"
-                                                                          : NULL;
+        const char *fault = !takes(action, list_name(name)) ? "is unknown"
+                            : is_repeated                   ? "is repeated"
+                            : !is_text(value)               ? "is not UTF-8 text"
+                            : is_list && value.bytes > 0    ? "must be a list"
+                                                            : NULL;
         if (fault != NULL)
             return IAM_FAIL(call, S3_VALIDATION_ERROR, "The parameter %.*s of %s %s.",
                             SLICE_PRINT(slice_first(name, META_ACCESS_NAME_BYTES_MAX)),
                             action->name, fault);
+        TRY(check_choice(call, form->pairs[i]));
     }
-    return S3_OK;
+    return check_required(call, action);
 }
 
 static enum s3_error read_tags(struct iam_call *call)
@@ -333,9 +391,12 @@ static enum s3_error require(struct iam_call *call, const char *name, struct sli
     if (decision.denied_by != NULL || decision.is_waiting)
         return decision_refuse(&question, &decision);
     return IAM_FAIL(call, S3_ACCESS_DENIED,
-                    "User: %s is not authorized to perform: %s, because no policy allows it. A "
-                    "policy that was stored before format version 15 must be stored again.",
-                    context->is_root ? "root" : context->user, action);
+                    "User: %s is not authorized to perform: %s, because no policy allows it.%s",
+                    context->is_root ? "root" : context->user, action,
+                    account_is_team(call->account)
+                        ? ""
+                        : " A policy must name an action of iam:, and one from before format "
+                          "version 15 must be stored again.");
 }
 
 /* With the path that it has, or that `parameter` gives it. */
@@ -363,16 +424,16 @@ static enum s3_error authorize(struct iam_call *call, const struct action *actio
     return require_on_subject(call, tagging, "Path");
 }
 
-/* As at Amazon. No policy could keep such a session of root from creating keys that outlast it. */
+/* As at Amazon, a session that a key has requested with its own rights cannot call IAM, where it
+ * could create access that outlasts it. Nor does a misspelled role then act as the caller. */
 static enum s3_error refuse_session(struct iam_call *call)
 {
-    const struct context *context = call->context;
-    enum session_kind kind = context->session.kind;
-    if (kind == SESSION_NONE || (!context->is_root && caller_has_role(context)))
+    enum session_kind kind = call->context->session.kind;
+    if (kind == SESSION_NONE || kind == SESSION_ASSUMED || kind == SESSION_WEB_IDENTITY)
         return S3_OK;
     return IAM_FAIL(call, S3_ACCESS_DENIED,
                     "These temporary credentials cannot call IAM; use an access key, or assume a "
-                    "role.");
+                    "role that exists.");
 }
 
 /* --- requests --- */

@@ -16,7 +16,7 @@
 
 enum {
     PATH_BYTES_MAX = 512,
-    DESCRIPTION_BYTES_MAX = 1000,
+    DESCRIPTION_CHARACTERS_MAX = 1000,
     PAGE_ITEMS_DEFAULT = 100,
     PAGE_ITEMS_MAX = 1000,
 };
@@ -87,9 +87,12 @@ enum s3_error iam_read_path(struct iam_call *call, const char *parameter, json_t
 enum s3_error iam_read_description(struct iam_call *call, json_t *record)
 {
     struct slice text = iam_parameter(call, "Description");
-    if (text.bytes > DESCRIPTION_BYTES_MAX)
-        return IAM_FAIL(call, S3_VALIDATION_ERROR, "Description must have at most %d bytes.",
-                        DESCRIPTION_BYTES_MAX);
+    size_t characters = 0;
+    for (size_t i = 0; i < text.bytes; i++)
+        characters += (text.data[i] & 0xc0) != 0x80;
+    if (characters > DESCRIPTION_CHARACTERS_MAX)
+        return IAM_FAIL(call, S3_VALIDATION_ERROR, "Description must have at most %d characters.",
+                        DESCRIPTION_CHARACTERS_MAX);
     set_text(record, "description", text);
     return S3_OK;
 }
@@ -159,6 +162,8 @@ enum s3_error iam_edited(struct iam_call *call, enum err err)
         {ERR_UNSUPPORTED, S3_NOT_IMPLEMENTED},  {ERR_PRECONDITION, S3_CONCURRENT_MODIFICATION},
     };
     const char *cause = call->editor.cause;
+    if (err == ERR_STALE)
+        return S3_FAIL(S3_CONCURRENT_MODIFICATION, "access record");
     for (size_t i = 0; cause[0] != '\0' && i < sizeof refusals / sizeof refusals[0]; i++) {
         if (refusals[i].err == err)
             return IAM_FAIL(call, refusals[i].error, "%s", cause);
@@ -223,8 +228,9 @@ static enum err apply_amendment(struct access_editor *editor, json_t *record, vo
 {
     struct amendment *amendment = context;
     const struct iam_entity *entity = amendment->entity;
-    /* The request was authorized for this one, with its path. */
-    if (entity->record != NULL && number_of(record, "id") != number_of(entity->record, "id"))
+    /* The request was authorized for this one, with its path. A role's id can change (role.h). */
+    const char *id = entity->type == IAM_USER ? "id" : "created";
+    if (entity->record != NULL && number_of(record, id) != number_of(entity->record, id))
         return access_refuse(editor, ERR_NOT_FOUND, "the %s has just been deleted",
                              IAM_WORDS[entity->type].noun);
     if (amendment->amend != NULL)

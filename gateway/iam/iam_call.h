@@ -122,8 +122,8 @@ json_t *iam_sorted_names(json_t *names);
 /* --- iam_entities.c --- */
 
 iam_action_fn iam_create, iam_get, iam_update, iam_delete, iam_list, iam_get_group,
-    iam_update_trust, iam_add_member, iam_remove_member, iam_list_groups_of_user, iam_change_tags,
-    iam_list_tags;
+    iam_update_description, iam_update_trust, iam_add_member, iam_remove_member,
+    iam_list_groups_of_user, iam_change_tags, iam_list_tags;
 
 /* --- iam_attachments.c --- */
 

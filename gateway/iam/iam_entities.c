@@ -110,14 +110,6 @@ static enum s3_error read_role_fields(struct iam_call *call, json_t *fields)
     return iam_read_description(call, fields);
 }
 
-static enum s3_error read_trust(struct iam_call *call, const char *parameter, json_t *fields)
-{
-    json_t *trust = NULL;
-    TRY(iam_read_document(call, parameter, true, TRUST_BYTES_MAX, &trust));
-    (void)json_object_set_new(fields, "trust", trust);
-    return S3_OK;
-}
-
 enum s3_error iam_create(struct iam_call *call)
 {
     struct iam_entity *entity = &call->subject;
@@ -127,7 +119,9 @@ enum s3_error iam_create(struct iam_call *call)
                         IAM_WORDS[entity->type].name_field, PERMISSIONS_NAME_BYTES_MAX);
     TRY(iam_read_path(call, "Path", fields));
     if (entity->type == IAM_ROLE) {
-        TRY(read_trust(call, "AssumeRolePolicyDocument", fields));
+        json_t *trust = NULL;
+        TRY(iam_read_document(call, "AssumeRolePolicyDocument", true, TRUST_BYTES_MAX, &trust));
+        (void)json_object_set_new(fields, "trust", trust);
         TRY(read_role_fields(call, fields));
     }
     TRY(iam_change(call, entity, (struct record_change){0}, set_fields, fields));
@@ -148,16 +142,27 @@ enum s3_error iam_update(struct iam_call *call)
     TRY(call->type == IAM_ROLE ? read_role_fields(call, fields)
                                : iam_read_path(call, "NewPath", fields));
     TRY(iam_change(call, &call->subject, (struct record_change){0}, set_fields, fields));
-    return call->type == IAM_ROLE ? iam_get(call) : S3_OK; /* for UpdateRoleDescription */
+    return S3_OK;
+}
+
+enum s3_error iam_update_description(struct iam_call *call)
+{
+    TRY(iam_update(call));
+    return iam_get(call);
+}
+
+static enum err set_trust(struct iam_call *call, json_t *record, const void *trust)
+{
+    role_set_trust(&call->editor, record, trust);
+    return OK;
 }
 
 enum s3_error iam_update_trust(struct iam_call *call)
 {
-    json_auto_t *fields = json_object();
-    TRY(read_trust(call, "PolicyDocument", fields));
-    TRY(iam_change(call, &call->subject, (struct record_change){0}, set_fields, fields));
-    policy_log_part_warnings(json_object_get(fields, "trust"), true, "role",
-                             slice_of_text(call->subject.stored));
+    json_auto_t *trust = NULL;
+    TRY(iam_read_document(call, "PolicyDocument", true, TRUST_BYTES_MAX, &trust));
+    TRY(iam_change(call, &call->subject, (struct record_change){0}, set_trust, trust));
+    policy_log_part_warnings(trust, true, "role", slice_of_text(call->subject.stored));
     return S3_OK;
 }
 

@@ -1,11 +1,12 @@
-/* Access keys; see iam_call.h. They last, whatever credentials create them: only an explicit Allow
- * of an action of IAM leads here. */
+/* Access keys; see iam_call.h. Those of other users last, whatever credentials create them: only
+ * an explicit Allow of an action of IAM leads here. */
 #include "iam_call.h"
 
 #include "access_records.h"
 #include "base/mem.h"
 #include "gateway/key_options.h"
 #include "gateway/random_word.h"
+#include "principal_private.h"
 #include "s3/date.h"
 #include "s3/json_fields.h"
 #include "s3/statement.h"
@@ -45,6 +46,25 @@ static enum s3_error require_key(struct iam_call *call, struct slice *out_key)
                : iam_refuse_missing(call, "access key", *out_key);
 }
 
+/* The usual grant to manage one's own keys must not free delegated credentials of their limits
+ * (I143). */
+static enum s3_error refuse_delegated(struct iam_call *call)
+{
+    struct context *context = call->context;
+    if (strcmp(call->subject.stored, context->user) != 0)
+        return S3_OK;
+    AUTO_FREE struct principal *caller = mem_new(struct principal);
+    AUTO(delegation) delegation = NULL;
+    caller->context = *context; /* which is only read */
+    TRY(delegation_new(call->io, caller, context->session.kind != SESSION_NONE, &context->failure,
+                       &delegation));
+    return delegation == NULL
+               ? S3_OK
+               : IAM_FAIL(call, S3_ACCESS_DENIED,
+                          "Temporary credentials, service accounts and keys with a policy or an "
+                          "expiry cannot change the access keys of their own user.");
+}
+
 /* *out_key stays NULL if it has just been deleted. */
 static enum s3_error describe(struct iam_call *call, struct slice access_key, json_t **out_key)
 {
@@ -63,11 +83,15 @@ static uint64_t time_of(const json_t *key, const char *field)
     return s3_date_parse_extended(slice_of_text(text_of(key, field)), &ms) ? ms : 0;
 }
 
-static void write_key(struct iam_call *call, const char *access_key, const json_t *key)
+static bool has_expired(struct iam_call *call, const json_t *key)
 {
     uint64_t expires_ms = time_of(key, "expires");
-    bool is_active =
-        !flag_of(key, "disabled") && (expires_ms == 0 || expires_ms > io_wall_ms(call->io));
+    return expires_ms != 0 && expires_ms <= io_wall_ms(call->io);
+}
+
+static void write_key(struct iam_call *call, const char *access_key, const json_t *key)
+{
+    bool is_active = !flag_of(key, "disabled") && !has_expired(call, key);
     xml_element_text(&call->xml, "UserName", call->subject.name);
     xml_element_text(&call->xml, "AccessKeyId", access_key);
     xml_element_text(&call->xml, "Status", is_active ? "Active" : "Inactive");
@@ -88,6 +112,7 @@ enum s3_error iam_create_key(struct iam_call *call)
     AUTO_VALUE(wiped_request) wiped = {.request.must_be_new = true};
     struct identity *key = &wiped.request.key;
     json_auto_t *keys = json_array();
+    TRY(refuse_delegated(call));
     TRY(iam_edited(call,
                    access_keys_list(&call->editor, slice_of_text(call->subject.stored), keys)));
     if (json_array_size(keys) >= ACCOUNT_USER_KEYS_MAX)
@@ -128,11 +153,14 @@ enum s3_error iam_list_keys(struct iam_call *call)
 
 enum s3_error iam_update_key(struct iam_call *call)
 {
-    struct slice access_key, status = iam_parameter(call, "Status");
-    bool is_active = slice_equal_text(status, "Active");
-    if (!is_active && !slice_equal_text(status, "Inactive"))
-        return IAM_FAIL(call, S3_VALIDATION_ERROR, "Status must be Active or Inactive.");
+    struct slice access_key;
+    bool is_active = slice_equal_text(iam_parameter(call, "Status"), "Active");
+    json_auto_t *present = NULL;
+    TRY(refuse_delegated(call));
     TRY(require_key(call, &access_key));
+    TRY(describe(call, access_key, &present));
+    if (is_active && has_expired(call, present))
+        return IAM_FAIL(call, S3_INVALID_INPUT, "The access key has expired; create another.");
     AUTO_VALUE(wiped_request)
     wiped = {{.must_exist = true,
               .keeps_secret = true,
@@ -145,6 +173,7 @@ enum s3_error iam_update_key(struct iam_call *call)
 enum s3_error iam_delete_key(struct iam_call *call)
 {
     struct slice access_key;
+    TRY(refuse_delegated(call));
     TRY(require_key(call, &access_key));
     return iam_edited(call, access_remove(&call->editor, ACCESS_KEY, access_key));
 }

@@ -15,6 +15,7 @@
 #include "s3/statement.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { VERSIONS_MAX = 5, DOCUMENT_BYTES_MAX = 6144, ATTEMPTS_MAX = 16 };
 
@@ -285,10 +286,7 @@ enum s3_error iam_list_policies(struct iam_call *call)
 {
     AUTO_VALUE(listing) listing = {.counts = json_object()};
     struct slice scope = iam_parameter(call, "Scope");
-    bool is_all = scope.data == NULL || slice_equal_text(scope, "All");
     bool is_local = slice_equal_text(scope, "Local"), is_amazons = slice_equal_text(scope, "AWS");
-    if (!is_all && !is_local && !is_amazons)
-        return IAM_FAIL(call, S3_VALIDATION_ERROR, "Scope must be All, AWS or Local.");
     TRY(iam_page_begin(call, "Policies", &listing.page));
     if (slice_equal_text(iam_parameter(call, "PolicyUsageFilter"), "PermissionsBoundary"))
         return iam_page_end(call, &listing.page);
@@ -312,7 +310,8 @@ enum s3_error iam_list_versions(struct iam_call *call)
     }
     TRY(iam_page_begin(call, "Versions", &page));
     for (size_t i = 0; i < json_array_size(ids); i++) {
-        AUTO_STRING key = mem_format("%09zu", i);
+        uint64_t number = strtoull(statement_text(ids, i) + strlen("v"), NULL, 10);
+        AUTO_STRING key = mem_format("%" PRIu64, UINT64_MAX - number); /* of 20 digits */
         if (iam_page_takes(&page, key))
             write_version(call, "member", statement_text(ids, i), false);
     }
@@ -404,15 +403,21 @@ enum s3_error iam_create_policy(struct iam_call *call)
     if (policy->record != NULL)
         return IAM_FAIL(call, S3_ENTITY_ALREADY_EXISTS, "A policy called %s already exists.",
                         policy->name);
-    TRY(iam_edited(call, store_details(call, bytes_slice(&left), details)));
+    /* A concurrent creation can replace these, so the one that succeeds stores them again, and
+     * differently, which makes a later replacement fail. */
+    json_auto_t *pending = json_copy(details);
+    (void)json_object_set_new(pending, "pending", json_true());
+    TRY(iam_edited(call, store_details(call, bytes_slice(&left), pending)));
+    AUTO_STRING name = details_name(policy->stored);
+    AUTO_STRING text = json_dumps(details, JSON_COMPACT);
     enum err err = access_policy_add(&call->editor, slice_of_text(policy->stored),
                                      iam_parameter(call, "PolicyDocument"));
-    if (err == ERR_LIMIT) { /* refused requests must not accumulate records */
-        AUTO_STRING name = details_name(policy->stored);
+    if (err == ERR_LIMIT) /* refused requests must not accumulate records */
         (void)meta_access_put(call->io, call->editor.meta, ACCESS_TENANCY, slice_of_text(name),
                               slice_of(NULL, 0)); /* or the next attempt replaces it */
-    }
     TRY(iam_edited(call, err));
+    TRY(iam_edited(call, meta_access_put(call->io, call->editor.meta, ACCESS_TENANCY,
+                                         slice_of_text(name), slice_of_text(text))));
     policy->record = TAKE(details);
     write_policy(call, "Policy", policy, NULL);
     return S3_OK;

@@ -26,7 +26,12 @@ enum { ATTEMPTS_MAX = 16 };
 
 bool s3_control_is_requested(const struct s3_head *head)
 {
-    return slice_starts_with(head->target, SLICE_LITERAL(VERSION_PATH)) &&
+    struct slice path = head->target;
+    if (!slice_starts_with(path, SLICE_LITERAL("/"))) { /* the absolute form (RFC 9112 §3.2.2) */
+        path = slice_skip(path, slice_find(path, '/') + strlen("//"));
+        path = slice_skip(path, slice_find(path, '/'));
+    }
+    return slice_starts_with(path, SLICE_LITERAL(VERSION_PATH)) &&
            s3_head_find(head, ACCOUNT_HEADER) != NULL;
 }
 

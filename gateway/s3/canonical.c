@@ -36,8 +36,9 @@ static void append_query_v4(const struct s3_request *request, struct bytes *out)
     uint32_t count = 0;
     if (request->query_count == 0)
         return;
-    bool reads_object =
-        request->operation == S3_OP_GET_OBJECT || request->operation == S3_OP_HEAD_OBJECT;
+    bool sorts_values = request->operation == S3_OP_GET_OBJECT ||
+                        request->operation == S3_OP_HEAD_OBJECT ||
+                        request->operation == S3_OP_NONE; /* S3 Control repeats tagKeys */
     size_t encoded_max = 3 * request->head->target.bytes;
     AUTO_VALUE(bytes) arena = {.max = encoded_max};
     bytes_reserve(&arena, encoded_max); /* room first, so that slices into it stay */
@@ -48,7 +49,7 @@ static void append_query_v4(const struct s3_request *request, struct bytes *out)
             continue;
         pairs[count].name = append_encoded(&arena, pair->name);
         pairs[count].value = append_encoded(&arena, pair->value);
-        pairs[count].rank = reads_object ? pairs[count].value : slice_of(NULL, 0);
+        pairs[count].rank = sorts_values ? pairs[count].value : slice_of(NULL, 0);
         count++;
     }
     qsort(pairs, count, sizeof pairs[0], compare_pairs);

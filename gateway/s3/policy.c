@@ -88,6 +88,31 @@ static bool action_matches(json_t *actions, const struct s3_policy_question *que
     return false;
 }
 
+/* An Allow to "*" that selects callers by a condition was written for those of one account, unless
+ * the policy knows that there are others (I742). */
+static bool predates_caller(const struct s3_policy *policy,
+                            const struct policy_statement *statement,
+                            const struct s3_policy_question *question)
+{
+    const char *comparison, *name;
+    json_t *wanted, *values;
+    if (policy->knows_iam || statement->denies || !s3_is_team_number(question->account) ||
+        slice_equal(question->account, question->owner))
+        return false;
+    json_object_foreach(statement->conditions, comparison, wanted)
+    {
+        json_object_foreach(wanted, name, values)
+        {
+            struct slice key = slice_of_text(name), stem = SLICE_LITERAL("aws:Principal");
+            if (slice_equal_nocase(slice_first(key, stem.bytes), stem) ||
+                slice_equal_nocase(key, SLICE_LITERAL("aws:userid")) ||
+                slice_equal_nocase(key, SLICE_LITERAL("aws:username")))
+                return true;
+        }
+    }
+    return false;
+}
+
 static bool applies(const struct s3_policy *policy, const struct policy_statement *statement,
                     const struct s3_policy_question *question, struct slice path)
 {
@@ -108,7 +133,8 @@ static bool applies(const struct s3_policy *policy, const struct policy_statemen
     return action_matches(statement->actions, question) != statement->not_actions &&
            (policy->is_trust ||
             policy_resources_apply(statement, policy->has_variables, question, path)) &&
-           (!policy->of_bucket || policy_principals_apply(policy, statement, question)) &&
+           (!policy->of_bucket || (policy_principals_apply(policy, statement, question) &&
+                                   !predates_caller(policy, statement, question))) &&
            /* An upgrade must not give effect to such an Allow (I742). */
            (policy->knows_iam || statement->denies ||
             !policy_action_needs_iam(slice_of_text(question->action))) &&

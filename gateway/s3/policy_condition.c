@@ -376,6 +376,10 @@ static enum s3_error check_operator(struct policy_parser *parser,
             TRY(check_value(parser, condition.comparison->kind, slice_of_text(key), value));
             if ((is_evaluated || policy_names_admin_action(statement)) && json_is_string(value))
                 policy_variables_check(parser, json_text_string(value));
+            struct slice text = slice_of_text(json_string_value(value));
+            parser->policy->needs_iam |=
+                parser->policy->of_bucket &&
+                (s3_is_team_number(text) || s3_is_team_number(s3_arn_account(text)));
         }
     }
     return S3_OK;

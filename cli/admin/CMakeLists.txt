@@ -1,7 +1,7 @@
 # shale admin.
 shale_module(cli_admin
     SOURCES admin_ask.c admin_backup_command.c admin_command.c admin_connect.c admin_people.c
-            admin_columns.c
+            admin_columns.c admin_account_command.c admin_bill_command.c admin_review_command.c
             admin_profile_command.c admin_rebalance_command.c admin_recovery_command.c
             admin_removal_command.c admin_show.c admin_show_estimate.c admin_show_health.c
             admin_upgrade_command.c admin_usage_command.c backup_secrets.c

@@ -45,6 +45,13 @@ const struct action admin_data_actions[] = {
      .help = "Remove both limits of a bucket.",
      .example = "quota clear photos"},
     {.name = "quota remove", .same_as = "quota clear"},
+    {.name = "bill",
+     .operands = "[ACCOUNT]",
+     RUN(admin_bill),
+     .scope = JSON | BILL,
+     .help = "Show the stored bytes, requests and traffic of one account or of all, by default in "
+             "this month. The operator's own account is `default`.",
+     .example = "bill --month 2027-01 --by bucket --csv"},
     {.name = "limits",
      GET("/limits/all", admin_print_limits),
      .scope = JSON | WATCH,

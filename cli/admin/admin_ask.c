@@ -5,10 +5,13 @@
 #include "base/text.h"
 #include "gateway/http_client.h"
 #include "gateway/local_socket.h"
+#include "s3/json_fields.h"
 #include "s3/uri.h"
 
 #include <string.h>
 #include <unistd.h>
+
+enum { PAGES_MAX = 100000 };
 
 char *admin_url(const char *path, const char *const *pairs)
 {
@@ -141,21 +144,52 @@ static int complain_refused(struct admin_run *run, json_t *answer, const struct 
     return ADMIN_CARE;
 }
 
+int admin_ask_text(struct admin_run *run, const char *method, const char *target, struct bytes *out)
+{
+    struct http_result result;
+    if (strlen(target) >= S3_TARGET_BYTES_MAX)
+        return ADMIN_USAGE;
+    enum err err = admin_call(run, method, target, out, &result);
+    if (err != OK)
+        return complain_unreached(run, err);
+    if (result.status < 300)
+        return 0;
+    return complain_refused(run, json_loadb((const char *)out->data, out->bytes, 0, NULL), out,
+                            result.status);
+}
+
 int admin_ask(struct admin_run *run, const char *method, const char *target, json_t **out_answer)
 {
     AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
-    struct http_result result;
     *out_answer = NULL;
-    if (strlen(target) >= S3_TARGET_BYTES_MAX)
-        return ADMIN_USAGE;
-    enum err err = admin_call(run, method, target, &text, &result);
-    if (err != OK)
-        return complain_unreached(run, err);
-    json_t *answer = json_loadb((const char *)text.data, text.bytes, 0, NULL);
-    if (result.status >= 300 || answer == NULL)
-        return complain_refused(run, answer, &text, result.status);
-    *out_answer = answer;
-    return 0;
+    int status = admin_ask_text(run, method, target, &text);
+    if (status != 0)
+        return status;
+    *out_answer = json_loadb((const char *)text.data, text.bytes, 0, NULL);
+    return *out_answer != NULL ? 0 : complain_refused(run, NULL, &text, 200);
+}
+
+int admin_ask_pages(struct admin_run *run, const char *target, const char *list,
+                    json_t **out_answer)
+{
+    json_auto_t *answer = NULL;
+    int status = admin_ask(run, "GET", target, &answer);
+    for (unsigned count = 1; status == 0 && text_of(answer, "next")[0] != '\0'; count++) {
+        json_auto_t *page = NULL;
+        AUTO_STRING url = ADMIN_URL(target, "after", text_of(answer, "next"));
+        if (count == PAGES_MAX) {
+            fprintf(run->errors, "shale: cannot read the list: it has more than %d pages\n",
+                    PAGES_MAX);
+            return ADMIN_CARE;
+        }
+        status = admin_ask(run, "GET", url, &page);
+        /* These fail only without memory, or without a page. */
+        (void)json_array_extend(json_object_get(answer, list), json_object_get(page, list));
+        (void)json_object_set_new(answer, "next", json_string(text_of(page, "next")));
+    }
+    (void)json_object_del(answer, "next"); /* it can be absent */
+    *out_answer = status == 0 ? TAKE(answer) : NULL;
+    return status;
 }
 
 json_t *admin_try_get(struct admin_run *run, const char *target, unsigned *out_http_status)

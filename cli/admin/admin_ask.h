@@ -23,7 +23,7 @@ struct admin_run {
     const char *selected;                    /* the name that it looks for */
     bool json, watch, wait;
     bool dry_run, allow_lower_parity, accept_loss, fast;
-    const char *prefix, *lock_until;        /* NULL: not given */
+    const char *prefix, *lock_until, *to;   /* NULL: not given */
     const char *compression, *drives;       /* likewise */
     const char *expires;                    /* likewise */
     const char *key_name, *key_policy_path; /* likewise */
@@ -37,7 +37,7 @@ struct admin_run {
     bool force;
     struct replication_flags replication;
     struct {
-        const char *own_url, *own_ca_path, *to, *point;
+        const char *own_url, *own_ca_path, *point;
         bool allow_http, everything, merge;
     } site;
     struct {
@@ -47,6 +47,18 @@ struct admin_run {
         const char *sort, *period;
         uint32_t rows;
     } top;
+    struct {
+        const char *quota, *buckets, *requests, *bandwidth, *ceiling_path, *kms_keys, *targets;
+        bool block_public, allow_public;
+    } account;
+    struct {
+        const char *month, *from, *by;
+        bool daily, csv;
+    } bill;
+    struct {
+        uint32_t days;
+        bool has_days; /* they are not the default */
+    } review;
     struct http_client *network;          /* for the listener */
     struct http_client *local;            /* for its socket; NULL: none was found */
     struct http_client *client;           /* the one of them that made the last request */
@@ -74,6 +86,12 @@ enum err admin_call(struct admin_run *run, const char *method, const char *targe
                     struct bytes *out, struct http_result *result);
 /* 0, or the exit status after a line on standard error. */
 int admin_ask(struct admin_run *run, const char *method, const char *target, json_t **out_answer);
+/* The same for a response that need not be JSON. */
+int admin_ask_text(struct admin_run *run, const char *method, const char *target,
+                   struct bytes *out);
+/* The same for a GET that has pages: the first, without "next", with the array `list` of all. */
+int admin_ask_pages(struct admin_run *run, const char *target, const char *list,
+                    json_t **out_answer);
 /* A GET that prints nothing. NULL unless it succeeds; *out_http_status is 0 without a response. */
 json_t *admin_try_get(struct admin_run *run, const char *target, unsigned *out_http_status);
 /* Prints the answer as it was asked for, and takes it; the exit status. */

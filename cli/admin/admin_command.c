@@ -29,6 +29,13 @@ static enum err note_ca_origin(void *context, const struct flag_value *value)
     return OK;
 }
 
+static enum err note_days_origin(void *context, const struct flag_value *value)
+{
+    struct admin_settings *settings = context;
+    settings->run.review.has_days = value->origin != FLAG_FROM_DEFAULT;
+    return OK;
+}
+
 #define FIELD(member) FLAG_FIELD(struct admin_settings, member)
 #define TARGET_FIELD(member) FIELD(run.target.member)
 #define REPLICATION_FIELD(member) FIELD(run.replication.member)
@@ -161,6 +168,73 @@ static const struct flag flags[] = {
      .help = "CA certificates (PEM) of a notification or replication target, or of the peer of "
              "`site add`. An empty value "
              "removes them."},
+    {.name = "to",
+     .value = "TIME",
+     FIELD(run.to),
+     .scope = SITE_PROMOTE | BILL,
+     .help = "Make `site promote` return to a recovery point: a time such as 2027-01-31T14:05:00Z, "
+             "an age such as 15m, or the name of a point. For `bill`, the last day, such as "
+             "2027-01-31."},
+    {.name = "days",
+     .value = "N",
+     FIELD(run.review.days),
+     .set = note_days_origin,
+     .scope = REVIEW,
+     .max = 3650,
+     .default_value = "90",
+     .help = "Make `review` list the keys that have not been used for this many days."},
+    {.heading = "Account flags", .scope = ACCOUNT},
+    {.name = "quota",
+     .value = "SIZE",
+     FIELD(run.account.quota),
+     .help = "The total to which the quotas of the account's buckets can add up, or `none`."},
+    {.name = "buckets",
+     .value = "N",
+     FIELD(run.account.buckets),
+     .help = "How many buckets the account can have. A new account, or `none`, allows 100."},
+    {.name = "requests",
+     .value = "N",
+     FIELD(run.account.requests),
+     .help = "The account's requests per second on each host, or `none`."},
+    {.name = "bandwidth",
+     .value = "SIZE",
+     FIELD(run.account.bandwidth),
+     .help = "The account's bytes per second on each host, such as `50MiB`, or `none`."},
+    {.name = "block-public",
+     FIELD(run.account.block_public),
+     .help = "Block all public access to the account's buckets."},
+    {.name = "allow-public",
+     FIELD(run.account.allow_public),
+     .help = "Undo --block-public, so that the team decides what is public."},
+    {.name = "ceiling",
+     .value = "FILE",
+     FIELD(run.account.ceiling_path),
+     .help = "Limit all users and roles of the account to what this policy allows, or `none`."},
+    {.name = "kms-keys",
+     .value = "NAME,...",
+     FIELD(run.account.kms_keys),
+     .help = "The named encryption keys that the account may use, or `none`."},
+    {.name = "targets",
+     .value = "NAME,...",
+     FIELD(run.account.targets),
+     .help = "The notification targets that the account may use, or `none`."},
+    {.heading = "Bill flags", .scope = BILL},
+    {.name = "month",
+     .value = "YYYY-MM",
+     FIELD(run.bill.month),
+     .help = "Show this month, in UTC."},
+    {.name = "from",
+     .value = "DAY",
+     FIELD(run.bill.from),
+     .help = "Show the days from this one, such as 2027-01-15, until --to or today."},
+    {.name = "by",
+     .value = "UNIT",
+     FIELD(run.bill.by),
+     .choices = "account bucket",
+     .default_text = "account",
+     .help = "Print a row for each `account` or each `bucket`."},
+    {.name = "daily", FIELD(run.bill.daily), .help = "Print a row for each day."},
+    {.name = "csv", FIELD(run.bill.csv), .help = "Print the rows as CSV, with exact numbers."},
     {.heading = "Trace flags", .scope = TRACE},
     {.name = "bucket",
      .value = "BUCKET",
@@ -214,12 +288,6 @@ static const struct flag flags[] = {
     {.name = "allow-http",
      FIELD(run.site.allow_http),
      .help = "Accept `http://` URLs, over which objects and secret keys travel unencrypted."},
-    {.name = "to",
-     .value = "TIME",
-     FIELD(run.site.to),
-     .scope = SITE_PROMOTE,
-     .help = "Make `site promote` return to a recovery point: a time such as 2027-01-31T14:05:00Z, "
-             "an age such as 15m, or the name of a point."},
     {.name = "everything",
      FIELD(run.site.everything),
      .scope = SITE_PROMOTE,
@@ -378,7 +446,7 @@ const struct command admin_command = {
     .notes = "Commands that make changes, and `backup`, `ranges`, `where`, `affected`, "
              "`unreadable`, `usage`, `quota`, `buckets`, `snapshot`, `metrics buckets`, `targets`, "
              "`limits`, `replication`, "
-             "`site`, `tenants`, `kms key`, `user`, `group`, "
+             "`site`, `tenants`, `account`, `bill`, `review`, `kms key`, `user`, `group`, "
              "`key` and `policy`, require "
              "credentials, unless you "
              "run them on the server's host as root or "

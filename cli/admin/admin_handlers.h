@@ -5,9 +5,17 @@
 
 typedef int admin_run_fn(struct admin_run *run);
 
+/* --- admin_account_command.c --- */
+
+admin_run_fn admin_account_list, admin_account_show, admin_account_add, admin_account_set;
+
 /* --- admin_backup_command.c --- */
 
 admin_run_fn admin_backup;
+
+/* --- admin_bill_command.c --- */
+
+admin_run_fn admin_bill;
 
 /* --- admin_bucket_class_command.c --- */
 
@@ -54,8 +62,10 @@ bool admin_drive_is_called(const json_t *drive, const char *name);
 
 /* --- admin_people.c --- */
 
-admin_run_fn admin_user, admin_group, admin_key, admin_policy;
-admin_show_fn admin_print_nothing;
+admin_run_fn admin_user, admin_group, admin_key, admin_key_set_state, admin_policy;
+admin_show_fn admin_print_nothing, admin_print_key;
+/* 0, or the exit status after a line on standard error; ADMIN_USAGE if it is no JSON object. */
+int admin_read_policy(const char *path, json_t **out_policy);
 
 /* --- admin_profile_command.c --- */
 
@@ -94,6 +104,10 @@ admin_show_fn admin_print_cancelled_removal;
 /* --- admin_report_command.c --- */
 
 admin_run_fn admin_run_report;
+
+/* --- admin_review_command.c --- */
+
+admin_run_fn admin_review;
 
 /* --- admin_snapshot_command.c --- */
 

@@ -10,23 +10,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-static void cell_requests(struct table *table, const json_t *requests)
-{
-    uint64_t count = (uint64_t)json_integer_value(requests);
-    if (count != 0)
-        table_add(table, "%" PRIu64 "/s", count);
-    else
-        table_add(table, "unlimited");
-}
-
-static void cell_bandwidth(struct table *table, const json_t *rate)
-{
-    char size[TABLE_SIZE_BYTES];
-    uint64_t bytes = (uint64_t)json_integer_value(rate);
-    table_add(table, "%s%s", bytes != 0 ? table_size(bytes, size) : "unlimited",
-              bytes != 0 ? "/s" : "");
-}
-
 int admin_print_limits(const json_t *answer, FILE *out)
 {
     static const struct column columns[] = {

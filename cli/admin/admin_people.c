@@ -16,53 +16,54 @@
 
 /* --- showing --- */
 
-static void cell_names(struct table *table, const json_t *names)
+static void cell_kind(struct table *table, const json_t *trust)
 {
-    AUTO_VALUE(bytes) text = {.max = TABLE_BYTES_MAX};
-    for (size_t i = 0; i < json_array_size(names); i++)
-        bytes_append_format(&text, "%s%s", i == 0 ? "" : " ",
-                            json_string_value(json_array_get(names, i)));
-    table_add(table, "%.*s", SLICE_PRINT(bytes_slice(&text)));
+    table_add(table, "%s", trust != NULL ? "role" : "user");
 }
 
-static void add_keys(struct table *table, const json_t *keys, const char *user)
+static void cell_inline(struct table *table, const json_t *policies)
 {
-    json_t *names = json_array();
+    json_auto_t *copy = json_deep_copy(policies); /* jansson iterates over no constant object */
+    json_auto_t *names = json_array();
+    for (void *at = json_object_iter(copy); at != NULL; at = json_object_iter_next(copy, at))
+        (void)json_array_append_new(names, json_string(json_object_iter_key(at))); /* only memory */
+    cell_names(table, names);
+}
+
+/* A copy of the users, each with the array "keys". Changes fail only without memory or a user. */
+static json_t *users_with_keys(const json_t *answer)
+{
+    json_t *users = json_deep_copy(json_object_get(answer, "users"));
+    const json_t *keys = json_object_get(answer, "keys");
+    json_auto_t *lists = json_object();
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        json_t *user = json_array_get(users, i);
+        (void)json_object_set_new(user, "keys", json_array());
+        (void)json_object_set(lists, text_of(user, "name"), json_object_get(user, "keys"));
+    }
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const json_t *key = json_array_get(keys, i);
-        if (strcmp(text_of(key, "user"), user) == 0)
-            (void)json_array_append(names, json_object_get(key, "access_key"));
+        (void)json_array_append(json_object_get(lists, text_of(key, "user")),
+                                json_object_get(key, "access_key"));
     }
-    cell_names(table, names);
-    json_decref(names);
-}
-
-static bool have_identities(const json_t *records)
-{
-    for (size_t i = 0; i < json_array_size(records); i++)
-        if (json_object_get(json_array_get(records, i), "identities") != NULL)
-            return true;
-    return false;
+    return users;
 }
 
 static int show_users(const json_t *answer, FILE *out)
 {
-    const json_t *users = json_object_get(answer, "users");
-    AUTO_VALUE(table) table = {.columns = 6};
-    static const char *const titles[] = {"USER", "STATE", "POLICIES", "GROUPS", "KEYS", "SUBJECTS"};
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", titles[i]);
-    for (size_t i = 0; i < json_array_size(users); i++) {
-        const json_t *user = json_array_get(users, i);
-        table_add(&table, "%s", text_of(user, "name"));
-        table_add(&table, "%s",
-                  json_is_true(json_object_get(user, "disabled")) ? "disabled" : "enabled");
-        cell_names(&table, json_object_get(user, "policies"));
-        cell_names(&table, json_object_get(user, "groups"));
-        add_keys(&table, json_object_get(answer, "keys"), text_of(user, "name"));
-        cell_names(&table, json_object_get(user, "subjects"));
-    }
-    table_print(&table, out);
+    json_auto_t *users = users_with_keys(answer);
+    const struct column columns[] = {
+        {"USER", "name", cell_text},
+        {any_row_sets(users, "trust") ? "KIND" : NULL, "trust", cell_kind},
+        {"STATE", "disabled", cell_state},
+        {"POLICIES", "policies", cell_names},
+        {any_row_sets(users, "inline") ? "INLINE POLICIES" : NULL, "inline", cell_inline},
+        {"GROUPS", "groups", cell_names},
+        {"KEYS", "keys", cell_names},
+        {"SUBJECTS", "subjects", cell_names},
+        {0},
+    };
+    columns_print(columns, users, out);
     return 0;
 }
 
@@ -72,7 +73,8 @@ static int show_groups(const json_t *answer, FILE *out)
     const struct column columns[] = {
         {"GROUP", "name", cell_text},
         {"POLICIES", "policies", cell_names},
-        {have_identities(groups) ? "IDENTITIES" : NULL, "identities", cell_names},
+        {any_row_sets(groups, "inline") ? "INLINE POLICIES" : NULL, "inline", cell_inline},
+        {any_row_sets(groups, "identities") ? "IDENTITIES" : NULL, "identities", cell_names},
         {0},
     };
     columns_print(columns, groups, out);
@@ -102,7 +104,7 @@ static int show_policy(const json_t *answer, FILE *out)
     return 0;
 }
 
-static int show_key(const json_t *answer, FILE *out)
+int admin_print_key(const json_t *answer, FILE *out)
 {
     fprintf(out, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", text_of(answer, "access_key"),
             text_of(answer, "secret_key"));
@@ -128,6 +130,9 @@ static int show_owned_keys(const json_t *answer, FILE *out)
         {"USER", "user", cell_text},
         {"EXPIRES", "expires", cell_text},
         {"NAME", "name", cell_text},
+        {"STATE", "disabled", cell_state},
+        {"CREATED", "created", cell_text_or_dash},
+        {"LAST USED", "last_used", cell_text_or_dash},
         {0},
     };
     columns_print(columns, json_object_get(answer, "keys"), out);
@@ -247,12 +252,36 @@ static bool read_policy(const char *path, struct bytes *text)
         return false;
     }
     text->max = S3_POLICY_BYTES_MAX + 1;
-    for (size_t got = 1; got > 0 && !text->overflow;) {
+    for (size_t got = sizeof piece; got == sizeof piece && !text->overflow;) {
         got = fread(piece, 1, sizeof piece, file);
         bytes_append(text, slice_of(piece, got));
     }
+    bool is_read = ferror(file) == 0;
+    if (!is_read)
+        fprintf(stderr, "shale: cannot read '%s': %m\n", path);
     (void)fclose(file); /* it was only read */
-    return true;
+    return is_read;
+}
+
+int admin_read_policy(const char *path, json_t **out_policy)
+{
+    AUTO_VALUE(bytes) text = {0};
+    if (!read_policy(path, &text))
+        return ADMIN_CARE;
+    struct json_problem problem;
+    const char *cause = NULL;
+    if (text.overflow || text.bytes > S3_POLICY_BYTES_MAX)
+        cause = "it exceeds 20 KiB";
+    else if (text_is_utf16(bytes_slice(&text)))
+        cause = "it " UTF16_CAUSE;
+    json_t *policy = cause == NULL ? json_text_parse_object(bytes_slice(&text), &problem) : NULL;
+    if (policy == NULL) {
+        fprintf(stderr, "shale: cannot read '%s': %s\n", path,
+                cause != NULL ? cause : problem.quoted);
+        return ADMIN_USAGE;
+    }
+    *out_policy = policy;
+    return 0;
 }
 
 /* Add the options that the flags give to `fields`. 0, or the exit status. */
@@ -271,23 +300,12 @@ static int read_key_options(struct admin_run *run, json_t *fields)
         return ADMIN_USAGE;
     if (run->key_policy_path == NULL)
         return 0;
-    AUTO_VALUE(bytes) text = {0};
-    if (!read_policy(run->key_policy_path, &text))
-        return ADMIN_CARE;
-    struct json_problem problem;
-    const char *cause = NULL;
-    if (text.overflow || text.bytes > S3_POLICY_BYTES_MAX)
-        cause = "it exceeds 20 KiB";
-    else if (text_is_utf16(bytes_slice(&text)))
-        cause = "it " UTF16_CAUSE;
-    else if (json_object_set_new(fields, "policy",
-                                 json_text_parse_object(bytes_slice(&text), &problem)) != 0)
-        cause = problem.quoted;
-    if (cause == NULL)
-        return 0;
-    fprintf(stderr, "shale: cannot read '%s': %s\n", run->key_policy_path, cause);
-    run->usage_error = "cannot add the key: --policy needs a file with a JSON policy";
-    return ADMIN_USAGE;
+    json_t *policy = NULL;
+    int status = admin_read_policy(run->key_policy_path, &policy);
+    if (status == ADMIN_USAGE)
+        run->usage_error = "cannot add the key: --policy needs a file with a JSON policy";
+    (void)json_object_set_new(fields, "policy", policy); /* it is NULL after a failure */
+    return status;
 }
 
 int admin_key(struct admin_run *run)
@@ -308,7 +326,7 @@ int admin_key(struct admin_run *run)
     }
     AUTO_STRING body = json_object_size(fields) > 0 ? json_dumps(fields, JSON_COMPACT) : NULL;
     run->body = slice_of(body, body == NULL ? 0 : strlen(body));
-    status = admin_post(run, url, show_key);
+    status = admin_post(run, url, admin_print_key);
     run->body = slice_of(NULL, 0);
     return status;
 }
@@ -323,6 +341,32 @@ static int show_warnings(const json_t *answer, FILE *out)
         fputc('\n', out);
     }
     return 0;
+}
+
+int admin_key_set_state(struct admin_run *run)
+{
+    json_auto_t *access = NULL;
+    int status = admin_ask(run, "GET", "/access", &access);
+    if (status != 0)
+        return status;
+    const json_t *keys = json_object_get(access, "keys");
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const json_t *key = json_array_get(keys, i);
+        if (strcmp(text_of(key, "access_key"), run->words[2]) != 0)
+            continue;
+        json_auto_t *fields = json_pack("{s:s, s:b}", "access_key", run->words[2], "disabled",
+                                        is_verb(run, "disable"));
+        AUTO_STRING body = json_dumps(fields, JSON_COMPACT);
+        AUTO_STRING url =
+            ADMIN_URL("/access/key", "user", text_of(key, "user"), "existing", "true");
+        run->body = slice_of_text(body);
+        status = admin_post(run, url, admin_print_nothing);
+        run->body = slice_of(NULL, 0);
+        return status;
+    }
+    fprintf(stderr, "shale: cannot %s the key: not found; see `shale admin key list`\n",
+            run->words[1]);
+    return ADMIN_CARE;
 }
 
 static int set_policy(struct admin_run *run, const char *url)

@@ -5,6 +5,7 @@
 #include "base/secret_file.h"
 #include "plan_files.h"
 #include "s3/body.h"
+#include "s3/json_fields.h"
 
 enum { APPLY_TIMEOUT_S = 3600 }; /* the server limits each step, of which there can be many */
 
@@ -29,7 +30,12 @@ static int check(const char *path, bool omits_secrets)
         return ADMIN_CARE;
     for (uint32_t i = 0; i < plan->step_count; i++) {
         const struct provision_step *step = &plan->steps[i];
-        if (step->kind >= STEP_POLICY)
+        if (step->only_lowers)
+            continue;
+        if (step->kind == STEP_NEEDS_ALLOWED)
+            printf("%s: %s must be in the account's %s\n", step->subject,
+                   text_of(step->fields, "name"), text_of(step->fields, "list"));
+        else if (step->kind >= STEP_POLICY)
             printf("%s\n", step->subject);
         else if (step->kind != STEP_NEEDS_CLASS)
             printf("%s: %s must exist on the server\n", step->subject, step->name);

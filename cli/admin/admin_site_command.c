@@ -279,7 +279,7 @@ static void warn_of_promotion(const struct admin_run *run, const json_t *site, F
                                                           "set_aside") != NULL;
     if (up_to[0] != '\0')
         fprintf(out, "This site has every change%s that the primary acknowledged before %s.\n",
-                run->site.to != NULL ? " of users and settings" : "", up_to);
+                run->to != NULL ? " of users and settings" : "", up_to);
     else
         fputs("This site is not known to be complete: any object, user or setting of the primary "
               "may be missing.\n",
@@ -289,7 +289,7 @@ static void warn_of_promotion(const struct admin_run *run, const json_t *site, F
             "The primary's unsent writes are %s when it returns, and its later changes of users "
             "and settings are lost.\n",
             sets_aside ? "set aside there" : "merged");
-    if (run->site.to == NULL && !flag_of(site, "has_cancelled_settings"))
+    if (run->to == NULL && !flag_of(site, "has_cancelled_settings"))
         fputs("Lifecycle rules take effect here, unless --to is given.\n", out);
     fprintf(out,
             "Promotion cannot stop %s while it is unreachable. If it still runs, it accepts writes "
@@ -310,11 +310,11 @@ static int preview_promotion(struct admin_run *run, const json_t *site, json_t *
 {
     FILE *out = run->dry_run && !run->json ? stdout : stderr;
     bool is_standby = has_role(site, "standby");
-    if (run->site.to != NULL || run->dry_run)
-        TRY(site_ask_points(run, run->site.to, out_points));
+    if (run->to != NULL || run->dry_run)
+        TRY(site_ask_points(run, run->to, out_points));
     else if (is_standby)
         *out_points = admin_try_get(run, "/site/points", &(unsigned){0});
-    if (*out_points != NULL && (is_standby || run->site.to != NULL))
+    if (*out_points != NULL && (is_standby || run->to != NULL))
         TRY(site_explain_promotion(run, *out_points, out));
     if (is_standby)
         warn_of_promotion(run, site, out);
@@ -336,7 +336,7 @@ int admin_site_promote(struct admin_run *run)
 {
     json_auto_t *site = NULL;
     json_auto_t *points = NULL;
-    if (run->site.everything && run->site.to != NULL) {
+    if (run->site.everything && run->to != NULL) {
         run->usage_error = "specify either --to or --everything";
         return ADMIN_USAGE;
     }
@@ -344,7 +344,7 @@ int admin_site_promote(struct admin_run *run)
     TRY(preview_promotion(run, site, &points));
     AUTO_STRING target =
         ADMIN_URL("/site/promote", "accept_loss", run->accept_loss ? "true" : "false", "to",
-                  run->site.to != NULL ? text_of(points, "since") : NULL, "everything",
+                  run->to != NULL ? text_of(points, "since") : NULL, "everything",
                   admin_switch(run->site.everything), "merge", admin_switch(run->site.merge),
                   "dry_run", admin_switch(run->dry_run));
     if (!run->dry_run)

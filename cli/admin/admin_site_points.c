@@ -279,9 +279,9 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
                 "The access settings or tags of bucket %s have changed since the recovery point. "
                 "After a return to it, the bucket admits only root until `site review BUCKET`.\n",
                 text_of(json_array_get(restricted, i), "name"));
-    if (!json_is_object(point) && run->site.to != NULL)
+    if (!json_is_object(point) && run->to != NULL)
         return explain_restore(run, points, out);
-    if (flag_of(points, "needs_everything") && run->site.to == NULL && !run->site.everything) {
+    if (flag_of(points, "needs_everything") && run->to == NULL && !run->site.everything) {
         fputs("There is no point to return to, so a promotion needs --everything.\n", out);
         return 0;
     }
@@ -297,7 +297,7 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
         return 0;
     }
     /* From the point of the upgrade, retained copies lead to earlier times. */
-    bool goes_further = run->site.to != NULL &&
+    bool goes_further = run->to != NULL &&
                         strcmp(text_of(points, "since"), text_of(point, "time")) < 0 &&
                         has_changes(points);
     fprintf(out, "This site returns to the recovery point %s (%" PRIu64 " s ago)%s.\n",
@@ -318,7 +318,7 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
         fputs("It has no later changes to set aside.\n", out);
     for (size_t i = 0; i < json_array_size(buckets); i++)
         show_fate(json_array_get(buckets, i), out);
-    if (run->site.to != NULL)
+    if (run->to != NULL)
         fputs("Lifecycle rules that expire objects are disabled.\n", out);
     return goes_further ? explain_restore(run, points, out) : 0;
 }

@@ -138,22 +138,9 @@ static char *target_of(const char *prefix, const char *name, const char *suffix)
 
 static int list_all(struct admin_run *run)
 {
-    json_t *buckets = json_array();
-    AUTO_STRING target = mem_format("/buckets/usage");
-    while (target != NULL) {
-        json_t *page = NULL;
-        int status = admin_ask(run, "GET", target, &page);
-        if (status != 0) {
-            json_decref(buckets);
-            return status;
-        }
-        (void)json_array_extend(buckets, json_object_get(page, "buckets"));
-        const char *next = text_of(page, "next");
-        mem_free(target);
-        target = next[0] == '\0' ? NULL : target_of("/buckets/usage?after=", next, "");
-        json_decref(page);
-    }
-    return admin_show(run, json_pack("{s:o}", "buckets", buckets), show);
+    json_t *answer = NULL;
+    int status = admin_ask_pages(run, "/buckets/usage", "buckets", &answer);
+    return status != 0 ? status : admin_show(run, answer, show);
 }
 
 int admin_usage(struct admin_run *run)

@@ -217,6 +217,14 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/access/keys": "key list ann",
         "/access/remove": "user remove ann",
         "/access/revoke": "session revoke nobody",
+        "/accounts": "account list",
+        "/accounts/set": "account set nobody --buckets 1",
+        "/accounts/show": "account show nobody",
+        "/accounts/remove": "account remove nobody",
+        "/bill": "bill",
+        "/review/bucket": "review photos",
+        "/review/public": "review",
+        "/review/keys": "review --days 1",
     }
     (tmp_path / "shale.yaml").write_text("buckets: [photos]")
     quiet = {"/access/user", "/access/group", "/access/remove", "/access/dialect"}

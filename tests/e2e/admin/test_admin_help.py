@@ -101,7 +101,9 @@ def test_what_was_created_is_listed_shown_and_removed(run):
         run(f"{noun} show {scope} alpha2", status=1)
     key, other = (json.loads(run("key add alpha --json"))["access_key"] for _ in range(2))
     assert key in run("key list") and other in run("user show alpha")
-    assert run(f"key show {key}").split() == ["ACCESS", "KEY", "USER", "EXPIRES", "NAME", key, "alpha"]
+    heading, row = run(f"key show {key}").splitlines()
+    assert re.split("  +", heading) == ["ACCESS KEY", "USER", "EXPIRES", "NAME", "STATE", "CREATED", "LAST USED"]
+    assert row.split()[:3] == [key, "alpha", "enabled"]
     run("quota set first 7GiB")
     assert "7.0 GiB" in run("quota show first") and "second" not in run("buckets show first")
     run("quota remove first")

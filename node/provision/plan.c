@@ -1,4 +1,4 @@
-/* See plan.h. This file reads the top level; plan_access.c and plan_bucket.c read the entries. */
+/* See plan.h. This file reads the top level; the other plan_*.c read the entries. */
 #include "plan_reader.h"
 
 #include "base/array.h"
@@ -22,6 +22,7 @@ void provision_plan_free(struct provision_plan *plan)
             explicit_bzero(step->value.data, step->value.bytes);
         bytes_deinit(&step->value);
         json_decref(step->fields);
+        json_decref(step->account);
         mem_free(step->origin);
         mem_free(step->item);
         mem_free(step->name);
@@ -52,16 +53,24 @@ struct provision_step *plan_append(struct provision_plan *plan, enum step_kind k
     return &plan->steps[count];
 }
 
-/* In the order of their dependencies. KMS keys are first, because Vault can still refuse one. */
+/* In the order of their dependencies. KMS keys are first, because Vault can still refuse one. An
+ * account's quota goes to the buckets that declare theirs, after all reductions, and only then to
+ * those that take a share of the rest. */
 static const struct section {
     const char *key, *noun;
     entry_fn *read;
 } SECTIONS[] = {
-    {"kms_keys", "KMS key", plan_read_kms_key}, {"policies", "policy", plan_read_policy},
-    {"groups", "group", plan_read_group},       {"users", "user", plan_read_user},
-    {"targets", "target", plan_read_target},    {"buckets", "bucket", plan_read_bucket},
+    {"kms_keys", "KMS key", plan_read_kms_key},
+    {"accounts", "account", plan_read_account},
+    {"policies", "policy", plan_read_policy},
+    {"groups", "group", plan_read_group},
+    {"users", "user", plan_read_user},
+    {"targets", "target", plan_read_target},
+    {"buckets", "bucket", plan_read_quota_reduction},
+    {"buckets", "bucket", plan_read_bucket},
+    {"buckets", "bucket", plan_read_bucket_with_share},
 };
-#define SECTION_KEYS "buckets, users, groups, policies, kms_keys, targets"
+#define SECTION_KEYS "buckets, users, groups, policies, kms_keys, targets, accounts"
 
 const char *plan_section_noun(const char *key)
 {
@@ -91,6 +100,7 @@ static enum err read_section(struct plan_reader *reader, const struct section *s
         reader->noun = section->noun;
         reader->name = key->text;
         reader->setting = NULL;
+        reader->account = NULL;
         mem_free(reader->item);
         reader->item = mem_format("%s %s", section->noun, key->text);
         TRY(section->read(reader, key, item.key != NULL ? item.value : &nothing));
@@ -129,12 +139,16 @@ enum err provision_plan_read(struct provision_plan *plan, const struct provision
                              const char *path, char **out_error)
 {
     assert(plan->step_count == 0);
-    struct plan_reader reader = {
-        .plan = plan, .source = source, .paths = json_array(), .keys = json_object()};
+    struct plan_reader reader = {.plan = plan,
+                                 .source = source,
+                                 .paths = json_array(),
+                                 .keys = json_object(),
+                                 .accounts = json_object()};
     enum err err = read_file(&reader, path);
     yaml_tree_deinit(&reader.tree);
     json_decref(reader.paths);
     json_decref(reader.keys);
+    json_decref(reader.accounts);
     mem_free(reader.item);
     return err == OK ? OK : report(reader.error, out_error);
 }

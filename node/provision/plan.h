@@ -23,12 +23,14 @@ enum step_kind {
     STEP_NEEDS_CUSTOM_CLASS,
     STEP_NEEDS_KMS_KEY,
     STEP_NEEDS_TARGET,
+    STEP_NEEDS_ALLOWED, /* `fields`: a name that must be in a list of the account */
     STEP_REFUSED, /* `value`: why the item must not be applied; see provision_source.tolerant */
 
-    STEP_POLICY, /* `value`: the document */
-    STEP_GROUP,  /* `fields`: those of its record (gateway/permissions.h) that are declared */
-    STEP_USER,   /* likewise */
-    STEP_KEY,    /* `name`: the access key; `fields`: user; `value`: the secret key */
+    STEP_POLICY,  /* `value`: the document */
+    STEP_GROUP,   /* `fields`: those of its record (gateway/permissions.h) that are declared */
+    STEP_USER,    /* likewise */
+    STEP_KEY,     /* `name`: the access key; `fields`: user; `value`: the secret key */
+    STEP_ACCOUNT, /* `fields`: the declared settings as they are stored; null: not set */
     STEP_KMS_KEY,
     STEP_TARGET, /* `value`: the JSON of gateway/target_definition.h */
     STEP_BUCKET,
@@ -50,10 +52,12 @@ struct provision_step {
     char *subject; /* for messages: "bucket photos: cors" */
     struct bytes value;
     json_t *fields;
+    json_t *account; /* NULL for the default one, else the `fields` of its step, and "name" */
     enum bucket_config_kind config;
     uint32_t earlier_kinds; /* a bit for each config that earlier steps of this bucket declare */
     uint32_t setting_count; /* STEP_BUCKET: so many steps of this bucket follow */
     bool only_if_set;       /* a bucket that does not have the config keeps it that way */
+    bool only_lowers;       /* a quota that a later step repeats; it makes room for other buckets */
     bool has_secret_url;    /* a target whose URL comes from a file or a variable */
 };
 

@@ -6,12 +6,20 @@
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
 #include "node/credentials.h"
+#include "s3/statement.h"
 #include "s3/web_token.h"
+
+static struct slice local_name(const struct plan_reader *reader, const char *name)
+{
+    struct account_id account = reader_account(reader);
+    return account_local_name(&account, slice_of_text(name));
+}
 
 static enum err check_user_name(struct plan_reader *reader, const struct tree_node *node)
 {
-    if (permissions_name_is_valid(slice_of_text(node->text)))
-        return OK;
+    struct slice name = slice_of_text(node->text), account = account_prefix(name);
+    if (permissions_user_name_is_valid(name))
+        return account.bytes > 0 ? reader_enter_account(reader, node, account) : OK;
     AUTO_STRING excerpt = tree_excerpt(node->text);
     return reader_fail(reader, node,
                        "invalid name '%s'; expected 1 to 64 letters, digits or . _ @ + = -",
@@ -20,11 +28,23 @@ static enum err check_user_name(struct plan_reader *reader, const struct tree_no
 
 static enum err check_name(struct plan_reader *reader, const struct tree_node *node)
 {
-    if (permissions_policy_name_is_valid(slice_of_text(node->text)))
+    struct account_id account = reader_account(reader);
+    AUTO_STRING stored = account_qualify(&account, slice_of_text(node->text));
+    if (permissions_policy_name_is_valid(slice_of_text(stored)) &&
+        permissions_policy_name_is_valid(local_name(reader, node->text)))
         return OK;
     AUTO_STRING excerpt = tree_excerpt(node->text);
     return reader_fail(reader, node, "invalid name '%s'; expected " PERMISSIONS_POLICY_NAME_RULE,
                        excerpt);
+}
+
+/* Of a policy or group, whose prefix can also be a mere part of its name. */
+static enum err check_declared_name(struct plan_reader *reader, const struct tree_node *key)
+{
+    struct slice account = account_prefix(slice_of_text(key->text));
+    if (reader_find_account(reader, account) != NULL)
+        TRY(reader_enter_account(reader, key, account));
+    return check_name(reader, key);
 }
 
 enum err plan_read_policy(struct plan_reader *reader, const struct tree_node *key,
@@ -32,8 +52,8 @@ enum err plan_read_policy(struct plan_reader *reader, const struct tree_node *ke
 {
     AUTO(s3_policy) policy = NULL;
     struct provision_step *step = NULL;
-    TRY(check_name(reader, key));
-    if (permissions_built_in(slice_of_text(key->text)).data != NULL)
+    TRY(check_declared_name(reader, key));
+    if (permissions_is_built_in(local_name(reader, key->text)))
         return reader_fail(reader, key, "built-in policies cannot be changed; choose another name");
     TRY(reader_policy(reader, value, slice_of(NULL, 0), &policy));
     TRY(reader_add_step(reader, STEP_POLICY, key, &step));
@@ -45,24 +65,46 @@ enum err plan_read_policy(struct plan_reader *reader, const struct tree_node *ke
 
 typedef enum err item_check_fn(struct plan_reader *reader, const struct tree_node *item);
 
+static enum err require_record(struct plan_reader *reader, enum step_kind kind, const char *section,
+                               const struct tree_node *item)
+{
+    struct account_id account = reader_account(reader);
+    struct slice name = slice_of_text(item->text);
+    if (reader->account == NULL && reader_find_account(reader, account_prefix(name)) != NULL)
+        return reader_fail(reader, item, "'%s' belongs to another account", item->text);
+    AUTO_STRING stored = account_qualify(&account, name);
+    return reader_require(reader, kind, section, item, stored);
+}
+
 static enum err check_policy(struct plan_reader *reader, const struct tree_node *item)
 {
+    struct slice name = local_name(reader, item->text);
     TRY(check_name(reader, item));
-    if (permissions_built_in(slice_of_text(item->text)).data != NULL ||
-        permissions_template(slice_of_text(item->text)).data != NULL)
+    if (permissions_is_built_in(name) ||
+        (reader->account == NULL && permissions_template(name).data != NULL))
         return OK;
-    return reader_require(reader, STEP_NEEDS_POLICY, "policies", item, item->text);
+    return require_record(reader, STEP_NEEDS_POLICY, "policies", item);
 }
 
 static enum err check_group(struct plan_reader *reader, const struct tree_node *item)
 {
     TRY(check_name(reader, item));
-    return reader_require(reader, STEP_NEEDS_GROUP, "groups", item, item->text);
+    return require_record(reader, STEP_NEEDS_GROUP, "groups", item);
+}
+
+static enum err refuse_in_team(struct plan_reader *reader, const struct tree_node *item)
+{
+    return reader->account == NULL
+               ? OK
+               : reader_fail(reader, item,
+                             "a team's user or group cannot admit external identities; create a "
+                             "role that trusts them");
 }
 
 static enum err check_subject(struct plan_reader *reader, const struct tree_node *item)
 {
     size_t bytes = strlen(item->text);
+    TRY(refuse_in_team(reader, item));
     if (bytes > 0 && bytes <= WEB_SUBJECT_BYTES_MAX && strchr(item->text, ',') == NULL)
         return OK;
     return reader_fail(reader, item, "expected 1 to %d characters without a comma",
@@ -71,11 +113,12 @@ static enum err check_subject(struct plan_reader *reader, const struct tree_node
 
 static enum err check_identity(struct plan_reader *reader, const struct tree_node *item)
 {
+    TRY(refuse_in_team(reader, item));
     AUTO_STRING pattern = identity_pattern_parse(slice_of_text(item->text));
     return pattern != NULL ? OK : reader_fail(reader, item, "expected " IDENTITY_PATTERN_FORM);
 }
 
-/* Copy the list `field` into the record, if it is declared. */
+/* Copy the list `field` into the record, if it is declared. A team's lists have local names. */
 static enum err read_list(struct plan_reader *reader, const struct tree_node *settings,
                           const char *field, item_check_fn *check, json_t *record)
 {
@@ -90,11 +133,10 @@ static enum err read_list(struct plan_reader *reader, const struct tree_node *se
         const char *text = NULL;
         TRY(reader_text(reader, reader_item(list, i), &text));
         TRY(check(reader, reader_item(list, i)));
-        for (uint32_t j = 0; j < i; j++) {
-            if (strcmp(reader_item(list, j)->text, text) == 0)
-                return reader_fail(reader, reader_item(list, i), "'%.80s' is repeated", text);
-        }
-        (void)json_array_append_new(names, json_string_nocheck(text)); /* likewise */
+        AUTO_STRING name = slice_to_text(local_name(reader, text));
+        if (statement_contains(names, name))
+            return reader_fail(reader, reader_item(list, i), "'%.80s' is repeated", text);
+        (void)json_array_append_new(names, json_string_nocheck(name)); /* likewise */
     }
     return OK;
 }
@@ -132,7 +174,7 @@ static enum err read_record(struct plan_reader *reader, enum step_kind kind,
                             const struct tree_node *key, const struct tree_node *settings)
 {
     struct provision_step *step = NULL;
-    TRY(kind == STEP_USER ? check_user_name(reader, key) : check_name(reader, key));
+    TRY(kind == STEP_USER ? check_user_name(reader, key) : check_declared_name(reader, key));
     TRY(reader_add_step(reader, kind, key, &step));
     json_t *record = step->fields = json_object();
     TRY(read_list(reader, settings, "policies", check_policy, record));

@@ -13,6 +13,7 @@
 #include "meta/class_names.h"
 #include "meta/quota.h"
 #include "meta/rate_limits.h"
+#include "s3/json_fields.h"
 #include "s3/lifecycle.h"
 #include "s3/name.h"
 #include "s3/xml.h"
@@ -127,6 +128,8 @@ static enum err read_policy(struct bucket_reader *bucket, const struct tree_node
     TRY(reader_policy(reader, node, slice_of_text(reader->name), &policy));
     if (s3_policy_is_public(policy) && bucket->blocks_public_policy)
         return reader_fail(reader, node, "public_access_block forbids a public policy");
+    if (s3_policy_is_public(policy) && flag_of(reader->account, "block_public"))
+        return reader_fail(reader, node, "the account's block_public forbids a public policy");
     return add_value(reader, node, BUCKET_CONFIG_POLICY, s3_policy_text(policy));
 }
 
@@ -403,6 +406,7 @@ static enum err require_kms_key(struct plan_reader *reader, const struct tree_no
     AUTO_STRING text = slice_to_text(name);
     if (strcmp(text, KMS_DEFAULT_KEY) == 0)
         return OK;
+    TRY(reader_require_allowed(reader, "kms_keys", node, text));
     return reader_require(reader, STEP_NEEDS_KMS_KEY, "kms_keys", node, text);
 }
 
@@ -538,19 +542,34 @@ static enum err check_keys(struct plan_reader *reader, const struct tree_node *s
 {
     AUTO_VALUE(bytes) list = {.max = S3_FAILURE_MESSAGE_BYTES_MAX};
     for (size_t i = 0; i < SETTING_COUNT; i++)
-        bytes_append_format(&list, "%s%s", i > 0 ? ", " : "", SETTINGS[i].key);
+        bytes_append_format(&list, "%s, ", SETTINGS[i].key);
+    bytes_append_text(&list, "account");
     AUTO_STRING keys = slice_to_text(bytes_slice(&list));
     return reader_mapping(reader, settings, keys);
 }
 
-enum err plan_read_bucket(struct plan_reader *reader, const struct tree_node *key,
-                          const struct tree_node *value)
+static enum err begin_bucket(struct plan_reader *reader, const struct tree_node *key,
+                             const struct tree_node *value)
 {
-    struct bucket_reader bucket = {.reader = reader, .settings = value};
-    struct provision_step *step = NULL;
+    const char *account = NULL;
     if (!s3_bucket_name_valid(slice_of_text(key->text)))
         return reader_fail(reader, key, BUCKET_NAME_RULE);
     TRY(check_keys(reader, value));
+    const struct tree_node *node = reader_setting(reader, value, "account");
+    if (node != NULL) {
+        TRY(reader_text(reader, node, &account));
+        TRY(reader_enter_account(reader, node, slice_of_text(account)));
+    }
+    reader->setting = NULL;
+    return OK;
+}
+
+static enum err read_bucket(struct plan_reader *reader, const struct tree_node *key,
+                            const struct tree_node *value)
+{
+    struct bucket_reader bucket = {.reader = reader, .settings = value};
+    struct provision_step *step = NULL;
+    TRY(begin_bucket(reader, key, value));
     TRY(reader_add_step(reader, STEP_BUCKET, key, &step));
     uint32_t first = reader->plan->step_count;
     for (size_t i = 0; i < SETTING_COUNT; i++) {
@@ -566,4 +585,38 @@ enum err plan_read_bucket(struct plan_reader *reader, const struct tree_node *ke
         kinds |= steps[i].kind == STEP_BUCKET_CONFIG ? BUCKET_CONFIG_BIT(steps[i].config) : 0;
     }
     return OK;
+}
+
+/* Whether it is a team's, and declares no size. */
+static bool takes_share(const struct tree_node *settings)
+{
+    const struct tree_node *quota = tree_get(settings, "quota");
+    return tree_get(settings, "account") != NULL &&
+           (quota == NULL || (quota->kind == TREE_MAPPING && tree_get(quota, "bytes") == NULL));
+}
+
+enum err plan_read_quota_reduction(struct plan_reader *reader, const struct tree_node *key,
+                                   const struct tree_node *value)
+{
+    struct bucket_reader bucket = {.reader = reader, .settings = value};
+    if (tree_get(value, "account") == NULL || takes_share(value))
+        return OK;
+    mem_free(reader->item);
+    reader->item = mem_format("quota of bucket %s", key->text);
+    TRY(begin_bucket(reader, key, value));
+    TRY(read_quota(&bucket, reader_setting(reader, value, "quota")));
+    last_step(reader)->only_lowers = true;
+    return OK;
+}
+
+enum err plan_read_bucket(struct plan_reader *reader, const struct tree_node *key,
+                          const struct tree_node *value)
+{
+    return takes_share(value) ? OK : read_bucket(reader, key, value);
+}
+
+enum err plan_read_bucket_with_share(struct plan_reader *reader, const struct tree_node *key,
+                                     const struct tree_node *value)
+{
+    return takes_share(value) ? read_bucket(reader, key, value) : OK;
 }

@@ -3,6 +3,7 @@
 #include "plan_reader.h"
 
 #include "base/mem.h"
+#include "s3/policy_dialect.h"
 #include "s3/xml.h"
 
 /* --- XML --- */
@@ -151,7 +152,13 @@ enum err reader_policy(struct plan_reader *reader, const struct tree_node *node,
         return reader_fail(reader, node, "the policy exceeds %d bytes", S3_POLICY_BYTES_MAX);
     TRY(reader_check(reader, node, s3_policy_new(bytes_slice(&text), bucket, &failure, &policy),
                      &failure));
-    enum s3_error error = s3_policy_check_storable(policy, &failure);
+    AUTO(s3_policy) of_team = NULL;
+    if (reader->account != NULL)
+        TRY(reader_check(
+            reader, node,
+            s3_policy_new_as(S3_POLICY_WITH_IAM, bytes_slice(&text), bucket, &failure, &of_team),
+            &failure));
+    enum s3_error error = s3_policy_check_storable(of_team != NULL ? of_team : policy, &failure);
     if (error != S3_OK) {
         AUTO_STRING cause = slice_to_text(s3_failure_message(&failure, error));
         TRY(reader_refuse(reader, node, cause));

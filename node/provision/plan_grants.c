@@ -61,6 +61,9 @@ json_t *plan_grants(const struct provision_plan *plan)
         if (kind != NULL) /* a bucket has no fields */
             (void)json_object_update(provide_grant(grants, kind, step->name, step->item),
                                      step->fields);
+        if (step->kind == STEP_BUCKET && step->account != NULL)
+            (void)json_object_set(provide_grant(grants, kind, step->name, ""), "account",
+                                  json_object_get(step->account, "name"));
         if (step->kind == STEP_KEY)
             (void)json_object_set_new(
                 provide_grant(grants, "user", text_of(step->fields, "user"), ""), "has_keys",
@@ -79,7 +82,7 @@ bool step_decides_access(const struct provision_step *step)
     if (step->kind == STEP_BUCKET_CONFIG)
         return bucket_config_has(step->config, CONFIG_AUTHORIZES);
     return step->kind == STEP_POLICY || step->kind == STEP_GROUP || step->kind == STEP_USER ||
-           step->kind == STEP_KEY;
+           step->kind == STEP_KEY || step->kind == STEP_ACCOUNT;
 }
 
 struct short_digest plan_access_digest(const struct provision_plan *plan)

@@ -4,7 +4,8 @@
  *     {"kind": KIND, "name": NAME, "item": the provision_step.item that stores it,
  *      "policies", "groups", "subjects", "identities": those that are declared,
  *      "statements": the entries of policy_terms.h, if a bucket policy is declared,
- *      "user": of a key, "has_keys", "disabled": of a user, if declared} */
+ *      "user": of a key, "account": of a team's bucket,
+ *      "has_keys", "disabled": of a user, if declared} */
 #pragma once
 #include "plan.h"
 

@@ -17,7 +17,8 @@ static char *describe(const struct plan_reader *reader)
     if (reader->noun == NULL)
         return mem_format("%s", reader->setting != NULL ? reader->setting : "");
     AUTO_STRING excerpt = tree_excerpt(reader->name);
-    bool is_valid = permissions_name_is_valid(slice_of_text(reader->name)); /* it can have '=' */
+    bool is_valid =
+        permissions_user_name_is_valid(slice_of_text(reader->name)); /* it can have '=' */
     return mem_format("%s %s%s%s", reader->noun, is_valid ? reader->name : excerpt,
                       reader->setting != NULL ? ": " : "",
                       reader->setting != NULL ? reader->setting : "");
@@ -228,6 +229,7 @@ static enum err add_named_step(struct plan_reader *reader, enum step_kind kind,
                            PROVISION_STEPS_MAX);
     *out_step = plan_append(reader->plan, kind, mem_format("%s:%u", node->file, node->line),
                             reader->item, name, describe(reader));
+    (*out_step)->account = json_incref(reader->account);
     return OK;
 }
 
@@ -270,7 +272,7 @@ enum err reader_require(struct plan_reader *reader, enum step_kind kind, const c
 
 enum err reader_refuse(struct plan_reader *reader, const struct tree_node *node, const char *cause)
 {
-    if (!reader->source->tolerant)
+    if (!reader->source->tolerant || reader->account != NULL) /* no earlier release had those */
         return reader_fail(reader, node, "%s", cause);
     struct provision_step *step = NULL;
     AUTO_STRING message = reader_message(reader, node, cause);

@@ -1,6 +1,7 @@
 /* What the readers of a provisioning file's sections share. Every function that fails has set
  * `error`, and returns ERR_INVALID. */
 #pragma once
+#include "gateway/account.h"
 #include "plan.h"
 #include "s3/error.h"
 #include "s3/policy.h"
@@ -11,8 +12,10 @@ struct plan_reader {
     const struct provision_source *source;
     struct yaml_tree tree;
     const struct tree_node *root;
-    json_t *paths; /* an array that owns the file names of the tree */
-    json_t *keys;  /* maps each access key to the origin of its step */
+    json_t *paths;    /* an array that owns the file names of the tree */
+    json_t *keys;     /* maps each access key to the origin of its step */
+    json_t *accounts; /* maps each declared name to its provision_step.account */
+    json_t *account;  /* one of those, or NULL: that of the item that is being read */
     size_t input_bytes;
     /* What is being read: "bucket", "photos", "cors". Each can be NULL. */
     const char *noun, *name, *setting;
@@ -77,6 +80,19 @@ enum err reader_require(struct plan_reader *reader, enum step_kind kind, const c
 /* What an entry of the top-level section `key` is called: "policy" for "policies". */
 const char *plan_section_noun(const char *key);
 
+/* --- plan_account.c --- */
+
+/* The declared account of that name, or NULL. */
+json_t *reader_find_account(const struct plan_reader *reader, struct slice name);
+/* Give the current item to an account, which must be declared. */
+enum err reader_enter_account(struct plan_reader *reader, const struct tree_node *node,
+                              struct slice name);
+/* That of the current item, without its number. */
+struct account_id reader_account(const struct plan_reader *reader);
+/* If the current item is a team's, add a STEP_NEEDS_ALLOWED. */
+enum err reader_require_allowed(struct plan_reader *reader, const char *list,
+                                const struct tree_node *node, const char *name);
+
 /* --- plan_secret.c --- */
 
 /* A scalar, {text: TEXT}, {env: NAME} or {file: PATH}. Release *out_secret with secret_free.
@@ -102,8 +118,10 @@ enum err reader_policy(struct plan_reader *reader, const struct tree_node *node,
 typedef enum err entry_fn(struct plan_reader *reader, const struct tree_node *key,
                           const struct tree_node *value);
 entry_fn plan_read_policy, plan_read_group, plan_read_user; /* plan_access.c */
-entry_fn plan_read_bucket;                                  /* plan_bucket.c */
+entry_fn plan_read_account;                                 /* plan_account.c */
 entry_fn plan_read_kms_key, plan_read_target;               /* plan_services.c */
+/* plan_bucket.c. A bucket is read by one of the last two, and a team's also by the first. */
+entry_fn plan_read_quota_reduction, plan_read_bucket, plan_read_bucket_with_share;
 
 /* The setting `notifications` of a bucket. */
 enum err plan_read_notifications(struct plan_reader *reader, const struct tree_node *rules);

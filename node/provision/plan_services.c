@@ -130,6 +130,7 @@ static enum err write_destination(struct plan_reader *reader, const struct tree_
     struct event_target *target = &targets->targets[targets->count++];
     memcpy(target->name, name, strlen(name) + 1);
     target->id = UINT64_MAX - targets->count; /* the longest to encode */
+    TRY(reader_require_allowed(reader, "targets", node, name));
     return reader_require(reader, STEP_NEEDS_TARGET, "targets", node, name);
 }
 

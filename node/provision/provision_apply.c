@@ -5,12 +5,11 @@
 #include "base/mem.h"
 #include "gateway/bucket.h"
 #include "meta/bucket_lookup.h"
+#include "provision_account.h"
 #include "provision_history.h"
 #include "provision_step.h"
 #include "runtime/fan_out.h"
 #include "s3/json_fields.h"
-
-#define STEP_TIMEOUT_NS (10 * IO_NS_PER_S)
 
 /* How long an item may meet concurrent changes before it counts as a conflict. */
 #define CONTENTION_NS (5 * IO_NS_PER_S)
@@ -65,12 +64,13 @@ static enum err apply_step(struct step_run *run)
     return provision_step_apply(run);
 }
 
-/* The file's applications must not store their data in a bucket that a tenant has taken first. */
+/* The file's applications must not store their data in a bucket that somebody has taken first. */
 static enum err check_unclaimed(struct step_run *run)
 {
     struct bucket bucket;
     bool is_claimed = false;
     TRY(meta_bucket_find(run->io, run->meta, slice_of_text(run->step->name), &bucket));
+    TRY(provision_account_check_bucket(run, &bucket));
     if (slice_starts_with(slice_of_text(bucket.owner), SLICE_LITERAL(TENANT_OWNER_PREFIX)))
         TRY(bucket_has_tenant(run->io, run->meta, &bucket, &is_claimed));
     if (!is_claimed)
@@ -84,6 +84,8 @@ static enum err check_unclaimed(struct step_run *run)
 static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
 {
     enum step_state state = STEP_CURRENT;
+    if (pass == PASS_PREVIEW && run->step->only_lowers)
+        return OK; /* the later step reports the change */
     TRY(provision_step_examine(run, &state));
     /* Create no user or key, and replace no encryption that works. */
     if (job->only_protects && (state == STEP_MISSING) != (run->step->kind == STEP_BUCKET_CONFIG))
@@ -124,20 +126,16 @@ static enum err run_pass(struct io *io, struct job *job, enum pass pass)
                                .step = step,
                                .avoids_contact =
                                    pass == PASS_APPLY || job->report->postponed != NULL};
-        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + STEP_TIMEOUT_NS);
+        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + PROVISION_STEP_TIMEOUT_NS);
         enum err err = run_step(&run, pass, job);
         (void)io_set_deadline(io, former_ns); /* a value, not a result */
-        AUTO_STRING cause = run.cause;
         if (step->kind == STEP_BUCKET)
             job->initial_kinds = run.initial_kinds;
-        if (err == OK)
-            continue;
-        if (cause == NULL)
-            cause = mem_format("%s", provision_classify(err) != ERR_INVALID
-                                         ? "the metadata is unavailable or busy"
-                                         : err_text(err));
-        job->error = mem_format("%s: %s: %s", step->origin, step->subject, cause);
-        return provision_classify(err);
+        if (err != OK) {
+            job->error = provision_step_error(&run, err);
+            return provision_classify(err);
+        }
+        mem_free(run.cause);
     }
     return OK;
 }
@@ -373,8 +371,10 @@ static enum err apply_plan(struct io *io, struct node *node, const struct provis
     struct batch batch = {.plan = plan,
                           .pass = mode == PROVISION_PREVIEW ? PASS_PREVIEW : PASS_CHECK,
                           .skips_conflicts = mode == PROVISION_EACH};
-    if (mode != PROVISION_EACH)
+    if (mode != PROVISION_EACH) {
         TRY(run_plan(io, node, &batch, report));
+        TRY(provision_accounts_check_room(io, node, plan, &report->error));
+    }
     TRY(open_ledger(io, node, mode, report));
     batch.pass = PASS_APPLY;
     return mode != PROVISION_PREVIEW ? run_plan(io, node, &batch, report) : OK;

@@ -1,6 +1,6 @@
 /* See provision_ledger.h. Changes of JSON fail only without memory.
  *
- * The record of a grant has its kind, name, lists and user, and also:
+ * The record of a grant has its kind, name, lists, user and account, and also:
  * "file"   the digest of the file's name; empty for the hosts' file
  * "id"     of the user, once it exists
  * "owns"   the user or key works only while a file declares it
@@ -191,7 +191,8 @@ static bool is_own_record(const struct provision_ledger *ledger, const json_t *r
 static char *holder_key(const json_t *record)
 {
     AUTO_STRING subject = grant_subject(record);
-    return mem_format("%s %s %" PRIu64, subject, text_of(record, "user"), number_of(record, "id"));
+    return mem_format("%s %s %s %" PRIu64, subject, text_of(record, "user"),
+                      text_of(record, "account"), number_of(record, "id"));
 }
 
 /* The union of other files' lists, "owns" and "listed" for the same holder, or NULL. */
@@ -259,7 +260,9 @@ static enum err record_grant(struct ledger_run *run, const char *subject, const 
 {
     SCOPED_DETACHED_TIMEOUT(run->io, GRANT_TIMEOUT_NS);
     const char *file = run->ledger->is_of_hosts ? "" : run->ledger->file.text;
-    AUTO_STRING key = mem_format("%s %s", file, subject);
+    const char *account = text_of(grant, "account");
+    AUTO_STRING key =
+        mem_format("%s %s%s%s", file, subject, account[0] != '\0' ? " " : "", account);
     AUTO_STRING name = mem_format(GRANT_PREFIX "%s", short_digest_of(slice_of_text(key)).text);
     AUTO_VALUE(provision_record) record = {0};
     TRY(provision_record_load(run->io, run->node, name, &record));
@@ -269,8 +272,9 @@ static enum err record_grant(struct ledger_run *run, const char *subject, const 
     if (grant_is(grant, "user"))
         TRY(identify_user(run, value, grant));
     (void)json_object_update_new(
-        value, json_pack("{s:s, s:s, s:s, s:s*}", "file", file, "kind", text_of(grant, "kind"),
-                         "name", text_of(grant, "name"), "user", text_or(grant, "user", NULL)));
+        value, json_pack("{s:s, s:s, s:s, s:s*, s:s*}", "file", file, "kind",
+                         text_of(grant, "kind"), "name", text_of(grant, "name"), "user",
+                         text_or(grant, "user", NULL), "account", text_or(grant, "account", NULL)));
     if (grant_is(grant, "key") || grant_is(grant, "user"))
         (void)json_object_set_new(value, "listed", json_true());
     if (grant_is(grant, "key") || (adopts && flag_of(grant, "has_keys")) ||
@@ -371,7 +375,9 @@ static const json_t *find_declared(const struct ledger_run *run, const json_t *r
 {
     AUTO_STRING subject = grant_subject(record);
     const json_t *grant = json_object_get(run->ledger->declared, subject);
-    return strcmp(text_of(grant, "user"), text_of(record, "user")) == 0 ? grant : NULL;
+    bool is_same = strcmp(text_of(grant, "user"), text_of(record, "user")) == 0 &&
+                   strcmp(text_of(grant, "account"), text_of(record, "account")) == 0;
+    return is_same ? grant : NULL;
 }
 
 /* The operator expects the access to end, and must learn why it does not. */

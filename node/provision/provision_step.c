@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "gateway/access_edit.h"
 #include "gateway/bucket.h"
+#include "gateway/budget.h"
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
 #include "gateway/policy_warnings.h"
@@ -17,11 +18,14 @@
 #include "meta/install.h"
 #include "meta/quota.h"
 #include "node/audit.h"
+#include "provision_account.h"
 #include "provision_replication.h"
+#include "s3/json_fields.h"
 #include "s3/uri.h"
 
-/* Takes `cause`. */
-static enum err conflict(struct step_run *run, char *cause)
+#include <inttypes.h>
+
+enum err provision_conflict(struct step_run *run, char *cause)
 {
     mem_free(run->cause);
     run->cause = cause;
@@ -50,11 +54,13 @@ static enum err unless_not_found(enum err err)
 static enum err require_record(struct step_run *run, enum access_kind kind)
 {
     AUTO_VALUE(bytes) record = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    TRY(provision_account_check_name(run));
     enum err err = meta_access_find(run->io, run->meta, kind, name_of(run), &record);
     if (err != ERR_NOT_FOUND)
         return err;
-    return conflict(run, mem_format("%s '%s' does not exist; declare it in the file",
-                                    kind == ACCESS_POLICY ? "policy" : "group", run->step->name));
+    return provision_conflict(run, mem_format("%s '%s' does not exist; declare it in the file",
+                                              kind == ACCESS_POLICY ? "policy" : "group",
+                                              run->step->name));
 }
 
 static enum err require_class(struct step_run *run, bool is_custom)
@@ -62,12 +68,14 @@ static enum err require_class(struct step_run *run, bool is_custom)
     uint8_t id = 0;
     enum err err = meta_class_find(run->io, run->meta, name_of(run), &id);
     if (err == OK && is_custom && id < STORAGE_CLASS_CUSTOM_MIN)
-        return conflict(run, mem_format("objects cannot transition to %s", run->step->name));
+        return provision_conflict(run,
+                                  mem_format("objects cannot transition to %s", run->step->name));
     if (err != ERR_NOT_FOUND)
         return err;
-    return conflict(run, mem_format("the storage class %s does not exist; add it with `shale admin "
-                                    "classes set` first",
-                                    run->step->name));
+    return provision_conflict(
+        run, mem_format("the storage class %s does not exist; add it with `shale admin "
+                        "classes set` first",
+                        run->step->name));
 }
 
 /* --- KMS keys --- */
@@ -79,8 +87,9 @@ static enum err examine_kms_key(struct step_run *run, enum step_state *out_state
     struct kms_failure failure = {0};
     enum err err = kms_key_check(run->io, node_kms(run->node), name_of(run), &failure);
     if (err == ERR_NOT_FOUND && run->step->kind == STEP_NEEDS_KMS_KEY)
-        return conflict(run, mem_format("the KMS key %s does not exist; declare it in kms_keys",
-                                        run->step->name));
+        return provision_conflict(
+            run,
+            mem_format("the KMS key %s does not exist; declare it in kms_keys", run->step->name));
     *out_state = err == ERR_NOT_FOUND ? STEP_MISSING : STEP_CURRENT;
     return err == ERR_LOCKED ? OK : unless_not_found(err);
 }
@@ -118,9 +127,10 @@ static enum err examine_target(struct step_run *run, enum step_state *out_state)
     TRY(unless_not_found(err));
     if (run->step->kind == STEP_NEEDS_TARGET)
         return err == OK ? OK
-                         : conflict(run, mem_format("the target %s does not exist; declare it in "
-                                                    "targets",
-                                                    run->step->name));
+                         : provision_conflict(
+                               run, mem_format("the target %s does not exist; declare it in "
+                                               "targets",
+                                               run->step->name));
     if (err == OK)
         TRY(store_target(run, TARGET_COMPARE, &differs));
     *out_state = state_of(err == OK, !differs);
@@ -136,11 +146,11 @@ static enum err prepare_policy(struct step_run *run, struct slice bucket,
     AUTO_VALUE(s3_failure) failure = {0};
     AUTO(s3_policy) policy = NULL;
     struct policy_rules rules = {0};
-    TRY(policy_rules_find(run->io, run->meta, false, &rules));
+    TRY(policy_rules_find(run->io, run->meta, run->step->account != NULL, &rules));
     enum s3_error error =
         policy_prepare(rules, bytes_slice(&run->step->value), bucket, &failure, &policy);
     if (error != S3_OK)
-        return conflict(run, slice_to_text(s3_failure_message(&failure, error)));
+        return provision_conflict(run, slice_to_text(s3_failure_message(&failure, error)));
     *out_policy = TAKE(policy);
     return OK;
 }
@@ -165,6 +175,7 @@ static enum err compare_policy(struct step_run *run, struct slice bucket, struct
 static enum err examine_policy(struct step_run *run, enum step_state *out_state)
 {
     AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    TRY(provision_account_check_name(run));
     TRY(unless_not_found(
         meta_access_find(run->io, run->meta, ACCESS_POLICY, name_of(run), &stored)));
     bool equal = false;
@@ -200,9 +211,12 @@ static bool field_equals(const json_t *declared, const json_t *stored)
 static enum err examine_record(struct step_run *run, enum access_kind kind,
                                enum step_state *out_state)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     struct access_editor editor = access_editor_of(run->io, node_gateway(run->node));
+    TRY(provision_account_check_name(run));
     TRY(access_record_find(&editor, kind, name_of(run), &record));
+    if (json_object_get(record, "trust") != NULL)
+        return provision_conflict(run, mem_format("a role has this name; choose another"));
     bool equal = record != NULL;
     const char *field;
     json_t *declared;
@@ -211,7 +225,6 @@ static enum err examine_record(struct step_run *run, enum access_kind kind,
         equal = equal && field_equals(declared, json_object_get(record, field));
     }
     *out_state = state_of(record != NULL, equal);
-    json_decref(record);
     return OK;
 }
 
@@ -220,7 +233,7 @@ static enum err result_of_edit(struct step_run *run, const struct access_editor 
                                enum err err)
 {
     if (editor->cause[0] != '\0')
-        (void)conflict(run, mem_format("%s", editor->cause)); /* `err` is more specific */
+        (void)provision_conflict(run, mem_format("%s", editor->cause)); /* `err` is more specific */
     return err == ERR_NOT_FOUND ? ERR_PRECONDITION : err;
 }
 
@@ -256,7 +269,13 @@ static enum err finish_edit(struct step_run *run, const struct access_editor *ed
         bytes_append_format(&target, "&%s=", field);
         if (json_is_boolean(value))
             bytes_append_text(&target, json_is_true(value) ? "true" : "false");
-        if (json_is_object(value))
+        if (json_is_null(value))
+            bytes_append_text(&target, "none");
+        if (json_is_integer(value))
+            bytes_append_format(&target, "%lld", json_integer_value(value));
+        if (json_is_object(value) && strcmp(field, "ceiling") == 0)
+            bytes_append_text(&target, "policy");
+        else if (json_is_object(value))
             bytes_append_format(&target, "%lld,%lld", number_in(value, "requests"),
                                 number_in(value, "bytes"));
         const char *separator = strcmp(field, "identities") == 0 ? "%0A" : ",";
@@ -269,6 +288,14 @@ static enum err finish_edit(struct step_run *run, const struct access_editor *ed
     AUTO_STRING text = slice_to_text(bytes_slice(&target));
     audit_own_change(run->node, AUDIT_OWN("provision"), text, access_status(editor, err));
     return result_of_edit(run, editor, err);
+}
+
+static enum err apply_account(struct step_run *run)
+{
+    struct access_editor editor = access_editor_of(run->io, node_gateway(run->node));
+    struct account_change change = {.name = name_of(run), .settings = run->step->fields};
+    enum err err = access_account_change(&editor, &change);
+    return finish_edit(run, &editor, "/accounts/set?name=", run->step->name, err);
 }
 
 static enum err apply_policy(struct step_run *run)
@@ -339,10 +366,20 @@ static enum err create_bucket(struct step_run *run)
 {
     struct bucket_draft draft;
     struct bucket bucket;
+    AUTO_VALUE(step_account) account = {0};
+    TRY(step_account_load(run, &account));
+    if (!account.exists)
+        return FAIL(ERR_PRECONDITION, "the account has just been removed");
+    AUTO_STRING team = account_is_team(&account.id) ? account_owner(&account.id) : NULL;
     bucket_draft_init(&draft, node_gateway(run->node), name_of(run),
-                      slice_of_text(node_root_user(run->node)));
+                      slice_of_text(team != NULL ? team : node_root_user(run->node)));
     uint32_t kinds = provision_initial_settings(run->step, &draft.bucket);
-    TRY(bucket_create(run->io, run->meta, &draft.bucket, &bucket));
+    enum err err = bucket_create(run->io, run->meta, &draft.bucket, &bucket);
+    if (team != NULL && (err == ERR_LIMIT || err == ERR_QUOTA))
+        return provision_conflict(
+            run, mem_format("the account %s has no room for it; raise its `%s`", account.id.name,
+                            err == ERR_LIMIT ? "buckets" : "quota"));
+    TRY(err);
     run->initial_kinds = kinds;
     AUTO_STRING target = mem_format("/provision?bucket=%s", bucket.name);
     audit_own_change(run->node, AUDIT_OWN("provision"), target, 200);
@@ -362,12 +399,25 @@ static enum err find_config(struct step_run *run, const struct bucket *bucket,
 static enum err check_config(struct step_run *run, const struct bucket *bucket)
 {
     const struct setting_conflict *found = NULL;
-    struct setting_change change = {.bucket = bucket != NULL ? bucket : &(struct bucket){0},
+    struct bucket unborn = {0};
+    AUTO_VALUE(step_account) account = {0};
+    TRY(step_account_load(run, &account));
+    /* An earlier step decides the account's block, and the plan has checked the policy for that. */
+    bool lifts_block =
+        flag_of(account.stored, "block_public") && !flag_of(account.planned, "block_public");
+    if (run->step->config == BUCKET_CONFIG_POLICY && (!account.exists || lifts_block))
+        return OK;
+    memcpy(unborn.name, run->step->name, strlen(run->step->name) + 1);
+    if (account_is_team(&account.id)) {
+        AUTO_STRING owner = account_owner(&account.id);
+        memcpy(unborn.owner, owner, strlen(owner) + 1);
+    }
+    struct setting_change change = {.bucket = bucket != NULL ? bucket : &unborn,
                                     .kind = run->step->config,
                                     .value = bytes_slice(&run->step->value),
                                     .earlier_kinds = run->step->earlier_kinds};
     TRY(bucket_setting_check(run->io, run->meta, &change, &found));
-    return found != NULL ? conflict(run, mem_format("%s", found->cause)) : OK;
+    return found != NULL ? provision_conflict(run, mem_format("%s", found->cause)) : OK;
 }
 
 static enum err examine_config(struct step_run *run, const struct bucket *bucket,
@@ -443,6 +493,36 @@ static enum err examine_quota(struct step_run *run, const struct bucket *bucket,
         state_of(report.quota.bytes != 0 || report.quota.objects != 0,
                  (!change.sets_bytes || change.quota.bytes == report.quota.bytes) &&
                      (!change.sets_objects || change.quota.objects == report.quota.objects));
+    bool lowers = change.quota.bytes != 0 && change.quota.bytes < report.quota.bytes;
+    if (run->step->only_lowers && !lowers)
+        *out_state = STEP_CURRENT;
+    return OK;
+}
+
+static enum err apply_quota(struct step_run *run, const struct bucket *bucket)
+{
+    struct quota_change change = quota_of(run->step);
+    uint64_t missing_bytes = 0;
+    change.bucket_id = bucket->id;
+    enum err err = budget_set_quota(run->io, run->meta, bucket, &change, &missing_bytes);
+    if (err != ERR_QUOTA)
+        return err;
+    if (missing_bytes == 0)
+        return provision_conflict(run, mem_format("its account has a quota, so it needs one too"));
+    return provision_conflict(run, mem_format("it exceeds the quota of its account by %" PRIu64
+                                              " bytes; raise that, or lower another bucket's",
+                                              missing_bytes));
+}
+
+/* A creation can have been interrupted before the bucket got its share of the account's quota. */
+static enum err examine_creation(struct step_run *run, const struct bucket *bucket,
+                                 enum step_state *out_state)
+{
+    AUTO_VALUE(step_account) account = {0};
+    TRY(step_account_load(run, &account));
+    *out_state =
+        state_of(bucket != NULL,
+                 bucket != NULL && (bucket->has_quota || number_of(account.stored, "quota") == 0));
     return OK;
 }
 
@@ -462,6 +542,10 @@ static enum err examine_bucket(struct step_run *run, enum step_state *out_state)
     enum err err = meta_bucket_find(run->io, run->meta, name_of(run), &found);
     TRY(unless_not_found(err));
     const struct bucket *bucket = err == OK ? &found : NULL;
+    err = bucket != NULL ? provision_account_check_bucket(run, bucket) : OK;
+    if (err == ERR_INVALID && run->step->only_lowers)
+        return OK; /* the bucket's own item reports the conflict */
+    TRY(err);
     if (run->step->kind == STEP_BUCKET_CONFIG)
         return examine_config(run, bucket, out_state);
     if (run->step->kind == STEP_BUCKET_NOTIFICATION)
@@ -472,8 +556,7 @@ static enum err examine_bucket(struct step_run *run, enum step_state *out_state)
         return examine_quota(run, bucket, out_state);
     if (run->step->kind == STEP_BUCKET_CLASS)
         return examine_class(run, bucket, out_state);
-    *out_state = bucket != NULL ? STEP_CURRENT : STEP_MISSING;
-    return OK;
+    return examine_creation(run, bucket, out_state);
 }
 
 static enum err apply_setting(struct step_run *run)
@@ -481,15 +564,13 @@ static enum err apply_setting(struct step_run *run)
     const struct provision_step *step = run->step;
     struct bucket bucket;
     TRY(meta_bucket_find(run->io, run->meta, name_of(run), &bucket));
+    TRY(provision_account_check_bucket(run, &bucket));
     if (step->kind == STEP_BUCKET_NOTIFICATION)
         return apply_notification(run, &bucket);
     if (step->kind == STEP_BUCKET_REPLICATION)
         return provision_replication_apply(run, &bucket);
-    if (step->kind == STEP_BUCKET_QUOTA) {
-        struct quota_change change = quota_of(step);
-        change.bucket_id = bucket.id;
-        return meta_quota_put(run->io, run->meta, &change);
-    }
+    if (step->kind == STEP_BUCKET_QUOTA)
+        return apply_quota(run, &bucket);
     if (step->kind == STEP_BUCKET_CLASS) {
         uint8_t id = 0;
         TRY(meta_class_find(run->io, run->meta, bytes_slice(&step->value), &id));
@@ -504,7 +585,7 @@ static enum err apply_setting(struct step_run *run)
     enum err err = bucket_configure(
         run->io, run->meta, &bucket, step->config,
         policy != NULL ? s3_policy_text(policy) : bytes_slice(&step->value), &found);
-    return found != NULL ? conflict(run, mem_format("%s", found->cause)) : err;
+    return found != NULL ? provision_conflict(run, mem_format("%s", found->cause)) : err;
 }
 
 /* --- any step --- */
@@ -514,7 +595,7 @@ enum err provision_step_examine(struct step_run *run, enum step_state *out_state
     *out_state = STEP_CURRENT;
     switch (run->step->kind) {
     case STEP_REFUSED:
-        return conflict(run, slice_to_text(bytes_slice(&run->step->value)));
+        return provision_conflict(run, slice_to_text(bytes_slice(&run->step->value)));
     case STEP_NEEDS_POLICY:
         return require_record(run, ACCESS_POLICY);
     case STEP_NEEDS_GROUP:
@@ -528,6 +609,10 @@ enum err provision_step_examine(struct step_run *run, enum step_state *out_state
     case STEP_NEEDS_TARGET:
     case STEP_TARGET:
         return examine_target(run, out_state);
+    case STEP_NEEDS_ALLOWED:
+        return provision_account_check_allowed(run);
+    case STEP_ACCOUNT:
+        return provision_account_examine(run, out_state);
     case STEP_POLICY:
         return examine_policy(run, out_state);
     case STEP_GROUP:
@@ -556,8 +641,11 @@ enum err provision_step_apply(struct step_run *run)
     case STEP_NEEDS_CUSTOM_CLASS:
     case STEP_NEEDS_KMS_KEY:
     case STEP_NEEDS_TARGET:
+    case STEP_NEEDS_ALLOWED:
     case STEP_REFUSED:
         return OK;
+    case STEP_ACCOUNT:
+        return apply_account(run);
     case STEP_TARGET:
         return store_target(run, TARGET_ENSURE, NULL);
     case STEP_KMS_KEY:
@@ -580,6 +668,16 @@ enum err provision_step_apply(struct step_run *run)
         break;
     }
     return apply_setting(run);
+}
+
+char *provision_step_error(struct step_run *run, enum err err)
+{
+    AUTO_STRING cause = TAKE(run->cause);
+    return mem_format("%s: %s: %s", run->step->origin, run->step->subject,
+                      cause != NULL ? cause
+                      : provision_classify(err) != ERR_INVALID
+                          ? "the metadata is unavailable or busy"
+                          : err_text(err));
 }
 
 enum err provision_classify(enum err err)

@@ -5,6 +5,8 @@
 #include "node/node.h"
 #include "plan.h"
 
+#define PROVISION_STEP_TIMEOUT_NS (10 * IO_NS_PER_S)
+
 struct step_run {
     struct io *io;
     struct node *node;
@@ -28,6 +30,11 @@ enum err provision_step_apply(struct step_run *run);
 /* Give `bucket` the settings with which a STEP_BUCKET creates it. Returns a bit for each kind of
  * config that this sets. */
 uint32_t provision_initial_settings(const struct provision_step *step, struct new_bucket *bucket);
+
+/* Set the cause, which it takes, and return ERR_INVALID. */
+enum err provision_conflict(struct step_run *run, char *cause);
+/* "FILE:LINE: subject: cause" for a failed step; takes run->cause. Release it with mem_free. */
+char *provision_step_error(struct step_run *run, enum err err);
 
 /* ERR_BUSY: the metadata is unavailable. ERR_PRECONDITION: probably a concurrent change, which need
  * not recur. ERR_INVALID: anything else. */

@@ -106,10 +106,11 @@ enum err withdrawal_set_disabled(struct withdrawal *run, const json_t *grant, bo
 
 /* --- the lists of users and groups --- */
 
-static enum err add_policy_effects(struct withdrawal *run, const char *name,
-                                   struct policy_effects *effects)
+static enum err add_policy_effects(struct withdrawal *run, const struct account_id *account,
+                                   const char *local_name, struct policy_effects *effects)
 {
     AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    AUTO_STRING name = account_qualify(account, slice_of_text(local_name));
     enum err err =
         permissions_find_policy(run->editor.io, run->editor.meta, slice_of_text(name), &text);
     json_auto_t *document = statement_document(bytes_slice(&text));
@@ -126,16 +127,19 @@ enum err withdrawal_find_effects(struct withdrawal *run, const json_t *grant, co
                                  const char *entry, struct policy_effects *out_effects)
 {
     json_auto_t *group = NULL;
+    struct account_id account;
     *out_effects = (struct policy_effects){0};
     if (strcmp(list, "subjects") == 0 || strcmp(list, "statements") == 0)
         return OK;
+    TRY(account_of_name(run->editor.io, run->editor.meta, text_slice_of(grant, "name"), &account));
     if (strcmp(list, "policies") == 0)
-        return add_policy_effects(run, entry, out_effects);
-    const char *name = grant_is(grant, "group") ? text_of(grant, "name") : entry;
+        return add_policy_effects(run, &account, entry, out_effects);
+    AUTO_STRING name = account_qualify(
+        &account, slice_of_text(grant_is(grant, "group") ? text_of(grant, "name") : entry));
     TRY(access_record_find(&run->editor, ACCESS_GROUP, slice_of_text(name), &group));
     const json_t *policies = json_object_get(group, "policies");
     for (size_t i = 0; i < json_array_size(policies); i++)
-        TRY(add_policy_effects(run, statement_text(policies, i), out_effects));
+        TRY(add_policy_effects(run, &account, statement_text(policies, i), out_effects));
     return OK;
 }
 
@@ -189,6 +193,8 @@ static enum err remove_statements(struct withdrawal *run, const json_t *grant,
                                       &stored);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
+    if (strcmp(account_of_owner(bucket.owner).name, text_of(grant, "account")) != 0)
+        return OK; /* a namesake in another account */
     json_auto_t *before = statement_document(bytes_slice(&stored));
     json_auto_t *after = json_deep_copy(before);
     policy_terms_withdraw(after, entries);

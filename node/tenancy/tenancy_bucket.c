@@ -2,6 +2,7 @@
 #include "tenancy_record.h"
 
 #include "base/mem.h"
+#include "gateway/account.h"
 #include "gateway/bucket.h"
 #include "gateway/permissions.h"
 #include "meta/lost_found_bucket.h"
@@ -54,10 +55,21 @@ static enum err refuse_successor(struct tenancy *tenancy, const char *bucket, co
                           bucket, bucket, tenant, tenant_id);
 }
 
+/* Whoever holds a bucket decides who can use it, which for a team's is the team (I740). */
+static enum err check_not_of_team(struct tenancy *tenancy, const struct bucket *bucket)
+{
+    if (account_owns(&DEFAULT_ACCOUNT, bucket))
+        return OK;
+    return tenancy_refuse(tenancy, "BucketTaken",
+                          "bucket %s belongs to a team's account, and cannot belong to a namespace",
+                          bucket->name);
+}
+
 static enum err check_owner(struct tenancy *tenancy, const struct tenancy_request *request,
                             const struct bucket *bucket, const json_t *owner)
 {
     AUTO_STRING creator = creator_of(request);
+    TRY(check_not_of_team(tenancy, bucket));
     if (json_object_size(owner) == 0 && strcmp(bucket->owner, creator) == 0)
         return OK;
     if (strcmp(tenancy_text(owner, "tenant"), request->tenant) != 0)
@@ -233,6 +245,7 @@ enum err tenancy_assign(struct tenancy *tenancy, const struct tenancy_request *r
     if (err == ERR_NOT_FOUND || (err == OK && bucket_is_lost_found(&bucket)))
         return tenancy_refuse(tenancy, "BucketNotFound", "no such bucket");
     TRY(err);
+    TRY(check_not_of_team(tenancy, &bucket));
     /* Without a tenant the record remains, or the bucket would return to its creator. */
     json_decref(owner.value);
     owner.value = json_pack("{s:I, s:s*, s:s*}", "bucket_id", (json_int_t)bucket.id, "tenant",

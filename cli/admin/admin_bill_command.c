@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-enum { BILL_TIMEOUT_S = 60, CSV_BYTES_MAX = 1 << 30 };
+enum { BILL_TIMEOUT_S = 60, CSV_BYTES_MAX = 256 << 20, DAY_MS = 24 * 3600 * 1000 };
 
 /* --- output --- */
 
@@ -20,7 +20,7 @@ static void cell_stored(struct table *table, const json_t *classes)
     json_auto_t *copy = json_deep_copy(classes); /* jansson iterates over no constant object */
     for (void *at = json_object_iter(copy); at != NULL; at = json_object_iter_next(copy, at))
         total += (uint64_t)json_integer_value(json_object_iter_value(at));
-    table_add(table, "%s", table_size(total, size));
+    table_add(table, "%s", classes != NULL ? table_size(total, size) : "unknown");
 }
 
 static void cell_classes(struct table *table, const json_t *classes)
@@ -45,9 +45,26 @@ static bool have_other_classes(const json_t *rows)
     return false;
 }
 
+/* A copy of the rows, in which those without any measured day have no "stored_bytes". */
+static json_t *rows_to_show(const json_t *answer)
+{
+    json_t *rows = json_deep_copy(json_object_get(answer, "rows"));
+    const json_t *unsampled = json_object_get(answer, "unsampled_days");
+    uint64_t from_ms = 0, to_ms = 0;
+    bool has_no_sample = s3_date_parse_extended(text_slice_of(answer, "from"), &from_ms) &&
+                         s3_date_parse_extended(text_slice_of(answer, "to"), &to_ms) &&
+                         json_array_size(unsampled) > (to_ms - from_ms) / DAY_MS;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        if (has_no_sample || statement_contains(unsampled, text_of(row, "day")))
+            (void)json_object_del(row, "stored_bytes"); /* it can be absent */
+    }
+    return rows;
+}
+
 static int show_bill(const json_t *answer, FILE *out)
 {
-    const json_t *rows = json_object_get(answer, "rows");
+    json_auto_t *rows = rows_to_show(answer);
     const json_t *unsampled = json_object_get(answer, "unsampled_days");
     const struct column columns[] = {
         {"ACCOUNT", "account", cell_text},

@@ -1,6 +1,7 @@
 """`shale admin account`, `bill` and `review`, and the other commands in a store with accounts."""
 
 import contextlib
+import csv
 import http.server
 import json
 import re
@@ -151,6 +152,47 @@ def test_the_other_commands_work_within_an_account(host, tmp_path, as_team):
     for line in (f"key remove {ann.access_key}", f"user remove {own}ann", f"group remove {own}staff"):
         ask(line)
     ask(f"policy remove {own}all")
+
+
+def test_the_bill_and_the_review_are_printed(host):
+    port, shop, lab = host.admin_port, Team(host, "shop"), Team(host, "lab")
+    assert run(port, "review").startswith("No bucket is public.\n\nNo key is known to be unused for 90 days.\n")
+    shop.s3.create_bucket(Bucket="photos")
+    shop.s3.put_object(Bucket="photos", Key="a", Body=bytes(MIB))
+    shop.s3.get_object(Bucket="photos", Key="a")["Body"].read()
+    shop.s3.put_bucket_policy(
+        Bucket="photos", Policy=document(allow("s3:GetObject", "arn:aws:s3:::photos/*", Principal="*"))
+    )
+    lab.s3.create_bucket(Bucket="results")
+
+    period = "--from " + json.loads(run(port, "bill --json"))["from"]
+    [row] = json.loads(run(port, f"bill shop {period} --by bucket --json"))["rows"]
+    heading, line = cells(run(port, f"bill shop {period} --by bucket"))[1:3]
+    shown = dict(zip(heading, line, strict=True))
+    assert (shown["ACCOUNT"], shown["BUCKET"], shown["SENT"]) == ("shop", "photos", "1.0 MiB")
+    assert (shown["READS"], shown["WRITES"]) == ("1", str(row["writes"]))
+    rows = list(csv.DictReader(run(port, f"bill {period} --csv").splitlines()))
+    assert {one["account"]: one["reads"] for one in rows} == {'="lab"': "0", '="shop"': "1"}
+
+    idle = lab.add_user("idle")
+    overview = cells(run(port, "review --days 0"))
+    assert overview[2][:6] == ["photos", "shop", "all", "none", "none", "none"]
+    assert [line[:3] for line in overview[6:-1]] == [[idle.access_key, "lab/idle", "enabled"]]
+    grants = [line[:6] for line in cells(run(port, "review photos"))]
+    assert ["everyone", "-", "all", "none", "none", "none"] in grants
+    assert ["user", "shop/admin", "all", "all", "all", "all"] in grants
+    created = cells(run(port, f"key show {shop.admin.access_key}"))[1][3]
+    assert created == get_json(host, "/access/keys?user=shop/admin")["keys"][0]["created"]
+
+
+def test_a_size_that_was_not_measured_is_not_shown_as_zero():
+    sizes = {"2027-01-01": {"STANDARD": MIB, "COLD": MIB}, "2027-01-02": {}}
+    rows = [{"account": "shop", "day": day, "stored_bytes": stored} for day, stored in sizes.items()]
+    bill = {"from": "2027-01-01", "to": "2027-01-02", "rows": rows, "unsampled_days": ["2027-01-02"]}
+    with serving(lambda path, query: (200, bill)) as (port, _):
+        _, _, first, second, note = cells(run(port, "bill --daily"))
+    assert (first[2], first[-1], second[2]) == ("2.0 MiB", "STANDARD 1.0 MiB, COLD 1.0 MiB", "unknown")
+    assert note == ["The stored bytes were not measured on 2027-01-02."]
 
 
 @pytest.mark.parametrize(

@@ -95,6 +95,12 @@ function PublicCard({ days }: { days: string }) {
   );
 }
 
+function nameOf({ kind, name }: Grant): string {
+  if (kind === "everyone") return "Everyone";
+  if (kind === "root") return "Root";
+  return kind === "account" && name === "*" ? "Any other account" : (name ?? "");
+}
+
 function Grants({ rows }: { rows: Grant[] }) {
   const who = (grant: Grant & { shown: string }) => (
     <Subject of={grant}>
@@ -106,7 +112,7 @@ function Grants({ rows }: { rows: Grant[] }) {
     <NamedList
       noun={["grantee", "grantees"]}
       rows={rows.map((grant) => {
-        const shown = grant.kind === "everyone" ? "Everyone" : grant.kind === "root" ? "Root" : (grant.name ?? "");
+        const shown = nameOf(grant);
         return { ...grant, shown, name: `${grant.kind} ${shown}` };
       })}
       empty={<Empty icon={mdiShieldCheckOutline} title="Nobody has a right on this bucket" />}
@@ -160,7 +166,9 @@ function BucketCard({ bucket, days }: { bucket: string; days: string }) {
 function Coverage({ since, days }: { since: string | null; days: string }) {
   if (since === null) return <Notice tone="warn">Uses are not recorded yet, so any key can be in use.</Notice>;
   if (Date.now() - Date.parse(since) >= Number(days) * 86_400_000) return null;
-  return <Notice>Uses have been recorded only since {formatTime(new Date(since))}.</Notice>;
+  return (
+    <Notice>Uses have been recorded only since {formatTime(new Date(since))}, which is less than this period.</Notice>
+  );
 }
 
 function UnusedKeysCard({ bucket, days }: { bucket: string; days: string }) {
@@ -178,7 +186,7 @@ function UnusedKeysCard({ bucket, days }: { bucket: string; days: string }) {
       <KeyList
         isBrief
         keys={{ ...unused, data: unused.data?.keys }}
-        empty={<Empty icon={mdiKeyOutline} title="No key has been unused for so long" />}
+        empty={<Empty icon={mdiKeyOutline} title="No key is known to have been unused for so long" />}
       />
     </Card>
   );

@@ -62,7 +62,7 @@ function optionsFor(
         space: 90,
         grid: { show: false },
         values: (_, ticks) => ticks.map((tick) => (spec.daily ? calendar : clock).format(tick * 1000)),
-        ...(spec.daily && { incrs: [1, 2, 7, 14, 28].map((days) => days * DAY_SECONDS) }),
+        ...(spec.daily && { space: 50, incrs: [1, 2, 3, 7, 14, 28].map((days) => days * DAY_SECONDS) }),
       },
       {
         ...axis,

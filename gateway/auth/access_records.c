@@ -281,7 +281,7 @@ enum s3_error permissions_find(struct io *io, struct context *context, const cha
                                uint64_t user_id, struct permissions **out_permissions)
 {
     static const struct access_record_kind USER = {{.release = release_user}, load_user};
-    struct slice text = slice_of_text(user);
+    struct slice text = slice_of(user, strlen(user));
     uint8_t bytes[sizeof(uint64_t) + sizeof context->user];
     /* An external identity has several valid ids at once. Any other user has one, so the record of
      * a new user replaces that of a removed user of the same name. */

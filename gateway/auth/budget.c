@@ -246,7 +246,7 @@ static enum err claim_once(struct io *io, struct meta_client *meta, const json_t
                                 ledger.claims,
                                 json_pack("{s:I, s:s, s:I, s:I}", "id", id, "bucket", claim->bucket,
                                           "bytes", (json_int_t)bytes, "until",
-                                          (json_int_t)(io_wall_ms(io) + CLAIM_MS)));
+                                          (json_int_t)io_wall_ms(io) + CLAIM_MS));
     TRY(ledger_store(io, meta, &ledger));
     claim->id = (uint64_t)id;
     return OK;

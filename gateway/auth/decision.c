@@ -125,6 +125,7 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
 {
     struct policy_values *values = question->context;
     struct context *context = values->context;
+    struct slice name = slice_of(values->bucket->name, strlen(values->bucket->name));
     AUTO(s3_policy) policy = NULL;
     *out_verdict = S3_VERDICT_NONE;
     const struct slice *former = former_bucket_setting(values->former, BUCKET_CONFIG_POLICY);
@@ -133,8 +134,8 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     if (former == NULL && values->bucket->has_policy)
         TRY(access_bucket_policy(values->io, context, values->bucket, &policy));
     else if (former != NULL && former->bytes > 0 &&
-             access_cache_policy(access_cache_entries(values->io, context), *former,
-                                 slice_of_text(values->bucket->name), &policy) != S3_OK)
+             access_cache_policy(access_cache_entries(values->io, context), *former, name,
+                                 &policy) != S3_OK)
         return S3_FAIL(S3_INTERNAL_ERROR, "cannot parse a former policy bucket=%s",
                        values->bucket->name);
     if (policy == NULL)

@@ -11,7 +11,7 @@
 
 #include <inttypes.h>
 
-enum { VERSIONS_MAX = 10'000, READERS_MAX = 10'000, VERSIONS_PER_PAGE = 1000 };
+enum { VERSIONS_MAX = 10000, READERS_MAX = 10000, VERSIONS_PER_PAGE = 1000 };
 
 static void add_name(void *names, struct slice name)
 {

@@ -1,6 +1,6 @@
 # A pair of sites: their roles, the copy of the settings, and the links of the buckets.
 shale_module(node_site
-    SOURCES site_access.c site_bucket_settings.c site_buckets.c
+    SOURCES site_access.c site_bucket_settings.c site_buckets.c site_budgets.c
             site_control.c site_copy.c site_json.c site_links.c
             site_pairing.c site_peer.c site_progress.c site_record.c site_removal.c
             site_history.c site_removal_log.c site_repair.c site_review.c site_role.c

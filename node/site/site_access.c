@@ -1,7 +1,9 @@
-/* The sections of users, groups, policies, keys, revoked sessions and tenants; see site_copy.h. */
+/* The sections of accounts, users, groups, policies, keys, revoked sessions and tenants; see
+ * site_copy.h. */
 #include "site_copy.h"
 
 #include "base/encode.h"
+#include "gateway/access_edit.h"
 #include "gateway/revocations.h"
 #include "meta/key_options.h"
 #include "site_horizon.h"
@@ -146,6 +148,94 @@ static enum err apply_record(struct site_copy *copy, const struct site_section *
     return put_record(copy->run, section->kind, item->name, bytes_slice(&value));
 }
 
+/* --- accounts, and the records that belong to one only by their names (I740) --- */
+
+/* Their number is "fixed", since the digest need not have it. */
+enum err site_label_accounts(struct site_run *run, const struct site_section *section,
+                             json_t *items)
+{
+    struct account_id team = DEFAULT_ACCOUNT;
+    const char *name = NULL;
+    json_t *item = NULL;
+    if (section->kind < ACCESS_USER || section->kind > ACCESS_POLICY)
+        return OK;
+    json_object_foreach(items, name, item)
+    {
+        if (!slice_equal_text(account_prefix(slice_of_text(name)), team.name))
+            TRY(account_of_name(run->io, run->meta, slice_of_text(name), &team));
+        if (account_is_team(&team))
+            site_set(item, "fixed", json_pack("{s:s}", "account", team.number));
+    }
+    return OK;
+}
+
+/* The accounts were copied before the page was read, and labelled after it. If the numbers agree,
+ * the record is not that of a namesake. */
+static enum err apply_member(struct site_copy *copy, const struct site_section *section,
+                             const struct site_item *item)
+{
+    const char *number = site_text(json_object_get(item->wanted, "fixed"), "account");
+    struct account_id own;
+    TRY(account_of_name(copy->run->io, copy->run->meta, slice_of_text(item->name), &own));
+    if (item->wanted != NULL && strcmp(number, account_is_team(&own) ? own.number : "") != 0)
+        return ERR_WOULD_BLOCK;
+    return apply_record(copy, section, item);
+}
+
+static enum err remove_prefixed(struct site_copy *copy, const struct site_section *section,
+                                const char *start, const char *account)
+{
+    AUTO_STRING prefix = mem_format("%s%s/", start, account);
+    AUTO_VALUE(access_iterator)
+    all = {.client = copy->run->meta, .kind = section->kind, .after = slice_of_text(prefix)};
+    while (access_iterator_next(copy->run->io, &all) &&
+           slice_starts_with(all.name, slice_of_text(prefix))) {
+        AUTO_STRING name = slice_to_text(all.name);
+        json_auto_t *own = json_object();
+        TRY(site_note_replaced(copy, section, &(struct site_item){name, own, NULL}));
+        TRY(put_record(copy->run, section->kind, name, slice_of(NULL, 0)));
+    }
+    return all.err;
+}
+
+static enum err read_account(const json_t *item, json_t **out_record)
+{
+    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    TRY(site_bytes(item, "value", &value));
+    *out_record =
+        value.bytes > 0 ? json_loadb((const char *)value.data, value.bytes, 0, NULL) : NULL;
+    return OK;
+}
+
+/* An account is empty when it is created and when it is removed. If the copy ended after the
+ * account, the users of the former one would otherwise be those of its namesake. */
+static enum err apply_account(struct site_copy *copy, const struct site_section *section,
+                              const struct site_item *item)
+{
+    json_auto_t *own = NULL;
+    json_auto_t *wanted = NULL;
+    TRY(read_account(item->own, &own));
+    TRY(read_account(item->wanted, &wanted));
+    if (strcmp(site_text(own, "number"), site_text(wanted, "number")) != 0) {
+        TRY(remove_prefixed(copy, &SITE_USERS, "", item->name));
+        TRY(remove_prefixed(copy, &SITE_GROUPS, "", item->name));
+        TRY(remove_prefixed(copy, &SITE_POLICIES, "", item->name));
+        TRY(remove_prefixed(copy, &SITE_TENANCY, POLICY_DETAILS_PREFIX, item->name));
+    }
+    return apply_record(copy, section, item);
+}
+
+/* The record of a number decides nothing, and a removed team allows nothing. */
+static bool account_may_widen(const struct site_run *run, const struct site_item *item)
+{
+    (void)run;
+    return account_name_is_valid(slice_of_text(item->name))
+               ? item->wanted != NULL
+               : strcmp(item->name, DEFAULT_ACCOUNT_NAME) == 0;
+}
+
+/* --- histories and revocations --- */
+
 /* *until rises to the last horizon under which a value is in force. `item` may be NULL. */
 static enum err read_history(const json_t *item, struct access_history *history, uint64_t *until)
 {
@@ -210,14 +300,19 @@ static bool lacks_revocations(const struct site_run *run, const struct site_item
     return !revocation_record_covers(bytes_slice(&wanted), bytes_slice(&own), io_wall_ms(run->io));
 }
 
-const struct site_section SITE_ACCOUNTS = {"account",    ACCESS_ACCOUNT, read_records,
-                                           apply_record, .grants = true, .restricts = true};
-const struct site_section SITE_POLICIES = {"policy", ACCESS_POLICY, read_records, apply_record,
+const struct site_section SITE_ACCOUNTS = {"account",
+                                           ACCESS_ACCOUNT,
+                                           read_records,
+                                           apply_account,
+                                           .grants = true,
+                                           .restricts = true,
+                                           .may_widen = account_may_widen};
+const struct site_section SITE_POLICIES = {"policy", ACCESS_POLICY, read_records, apply_member,
                                            .grants = true};
 /* Its policies may deny what a member's own allow. */
 const struct site_section SITE_GROUPS = {"group",      ACCESS_GROUP,   read_records,
-                                         apply_record, .grants = true, .restricts = true};
-const struct site_section SITE_USERS = {"user", ACCESS_USER, read_records, apply_record,
+                                         apply_member, .grants = true, .restricts = true};
+const struct site_section SITE_USERS = {"user", ACCESS_USER, read_records, apply_member,
                                         .grants = true};
 const struct site_section SITE_KEYS = {"access key", ACCESS_KEY, read_records, apply_key,
                                        .grants = true};

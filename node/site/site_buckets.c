@@ -2,7 +2,9 @@
 #include "site_copy.h"
 
 #include "base/log.h"
+#include "gateway/account.h"
 #include "gateway/bucket_setting.h"
+#include "meta/bucket_create.h"
 #include "meta/lost_found_bucket.h"
 #include "s3/name.h"
 #include "site_bucket_settings.h"
@@ -10,8 +12,10 @@
 #include "site_cuts.h"
 #include "site_removal.h"
 #include "site_waiting.h"
+#include "snapshot_status.h"
 
-/* Of a bucket that the primary has created for the standby. No access key has a '/'. */
+/* Of a bucket that the primary has created for the standby, unless it is a team's. No access key
+ * has a '/'. */
 #define ADOPTED_OWNER "shale/site"
 
 /* --- reading --- */
@@ -89,8 +93,10 @@ static enum err ask_adoption(struct site_run *run, const struct bucket *bucket, 
         site_set(settings, kept[i], json_string(value));
     }
     return site_call(run, "adopt",
-                     json_pack("{s:s, s:s, s:o, s:o}", "bucket", bucket->name, "region",
-                               bucket->region, "id", site_id_json(link_id), "settings", settings),
+                     json_pack("{s:s, s:s, s:o, s:o, s:o}", "bucket", bucket->name, "region",
+                               bucket->region, "owner",
+                               site_bytes_json(slice_of_text(bucket->owner)), "id",
+                               site_id_json(link_id), "settings", settings),
                      NULL);
 }
 
@@ -395,6 +401,30 @@ enum err site_serve_link(struct site_run *run, const json_t *request, json_t *re
     return err == ERR_NOT_FOUND ? site_visit_deleted(run, link_deleted, &id) : err;
 }
 
+/* A team's bucket stays the team's, or the users of the default account would get it with its next
+ * policy. Its first policy then tells it from one that the team has created here. */
+static enum err create_adopted(struct site_run *run, const json_t *request,
+                               struct bucket *out_bucket, bool *out_is_adopted)
+{
+    AUTO_VALUE(bytes) given = {.max = sizeof out_bucket->owner - 1};
+    AUTO_VALUE(bytes) policy = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    TRY(site_bytes(request, "owner", &given));
+    AUTO_STRING text = slice_to_text(bytes_slice(&given));
+    struct account_id account = account_of_owner(text);
+    const char *owner = account_is_team(&account) ? text : ADOPTED_OWNER;
+    struct new_bucket bucket = {.name = slice_of_text(site_text(request, "bucket")),
+                                .owner = slice_of_text(owner),
+                                .region = slice_of_text(site_text(request, "region")),
+                                .configs[BUCKET_CONFIG_POLICY] = site_restricted_policy()};
+    enum err err = meta_bucket_create_with(run->io, run->meta, &bucket, out_bucket);
+    TRY(err == ERR_EXISTS ? OK : err);
+    TRY(snapshot_config_find(run->io, run->meta, out_bucket->id, BUCKET_CONFIG_POLICY, &policy));
+    *out_is_adopted =
+        strcmp(out_bucket->owner, owner) == 0 &&
+        (!account_is_team(&account) || site_policy_is_restricted(bytes_slice(&policy)));
+    return OK;
+}
+
 enum err site_serve_adopt(struct site_run *run, const json_t *request, json_t *response)
 {
     (void)response;
@@ -409,16 +439,17 @@ enum err site_serve_adopt(struct site_run *run, const json_t *request, json_t *r
                            "only the restored standby has it; save its objects, then run `shale "
                            "admin site discard %.*s` there",
                            SLICE_PRINT(name));
-    enum err err = meta_bucket_create(run->io, run->meta, name, SLICE_LITERAL(ADOPTED_OWNER),
-                                      slice_of_text(site_text(request, "region")), &bucket);
-    TRY(err == ERR_EXISTS ? OK : err);
+    bool is_adopted = false;
+    TRY(create_adopted(run, request, &bucket, &is_adopted));
     TRY(site_link_read(run->io, run, &bucket, &link, NULL));
     if (link.state == LINK_ACTIVE && link.id == id)
         return OK;
-    if (link.state != LINK_ABSENT || strcmp(bucket.owner, ADOPTED_OWNER) != 0)
+    if (link.state != LINK_ABSENT || !is_adopted)
         return site_refuse(run, "the primary has another bucket of that name");
-    TRY(site_settings_apply(run, &bucket, json_object_get(request, "settings")));
-    TRY(site_restrict_bucket(run->io, run, &bucket));
+    json_auto_t *settings = json_copy(json_object_get(request, "settings"));
+    if (json_is_object(settings))
+        site_set(settings, "policy", site_bytes_json(site_restricted_policy()));
+    TRY(site_settings_apply(run, &bucket, settings));
     log_warn("site: created a bucket that only the standby had; only root can use it until its "
              "policy is replaced bucket=%s",
              bucket.name);

@@ -126,6 +126,7 @@ enum err site_serve_page(struct site_run *run, const json_t *request, json_t *re
     bool is_same = json_equal(digest, json_object_get(request, "digest"));
     site_set(response, "same", json_boolean(is_same));
     if (!is_same) {
+        TRY(site_label_accounts(run, section, page.items));
         site_set(response, "items", json_incref(page.items));
         site_set(response, "last", json_string(page.last));
     }

@@ -86,6 +86,9 @@ enum err site_compare_access(struct site_copy *copy);
 
 typedef enum err site_operation_fn(struct site_run *run, const json_t *request, json_t *response);
 site_operation_fn site_serve_page;
+/* site_access.c: note in each item of a page that has been read which team has it now. */
+enum err site_label_accounts(struct site_run *run, const struct site_section *section,
+                             json_t *items);
 /* site_access.c: set run->own.uncopied_access, and take the standby's confirmation of it. */
 enum err site_find_uncopied_access(struct site_run *run);
 site_operation_fn site_serve_copied;

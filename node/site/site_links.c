@@ -229,6 +229,11 @@ enum err site_find_unsent(struct site_run *run, const struct bucket *bucket, boo
     return status.is_drained || status.sum.backlog.versions > 0 ? OK : ERR_WOULD_BLOCK;
 }
 
+struct slice site_restricted_policy(void)
+{
+    return SLICE_LITERAL(ROOT_ONLY_POLICY);
+}
+
 bool site_policy_is_restricted(struct slice policy)
 {
     return slice_equal_text(policy, ROOT_ONLY_POLICY);

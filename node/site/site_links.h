@@ -48,7 +48,8 @@ enum err site_find_contents(struct site_run *run, const struct bucket *bucket, b
  * not have sent. ERR_WOULD_BLOCK: not every range can tell yet. */
 enum err site_find_unsent(struct site_run *run, const struct bucket *bucket, bool *out_has_unsent);
 
-/* Whether this is the policy of site_restrict_bucket. */
+/* The policy of site_restrict_bucket. */
+struct slice site_restricted_policy(void);
 bool site_policy_is_restricted(struct slice policy);
 /* Let nobody but root use the bucket. */
 enum err site_restrict_bucket(struct io *io, struct site_run *run, const struct bucket *bucket);

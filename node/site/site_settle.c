@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "meta/bucket_create.h"
 #include "meta/install.h"
+#include "site_budgets.h"
 #include "site_copy.h"
 #include "site_cut_buckets.h"
 #include "site_generations.h"
@@ -73,6 +74,8 @@ enum err site_settle(struct site_run *run)
     TRY(site_visit_all(run, settle_bucket, NULL));
     TRY(err);
     TRY(unfinished);
+    if (site_is_returning(run) && site_phase_may_write(record->phase))
+        TRY(site_fit_budgets(run));
     TRY(site_enter_end(run));
     if (site_role(record) == SITE_LEAVING) {
         for (enum site_row row = SITE_ROW_VERSION; row <= SITE_ROW_CONTACTS; row++)

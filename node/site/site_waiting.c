@@ -3,6 +3,8 @@
 
 #include "base/encode.h"
 #include "base/log.h"
+#include "gateway/account.h"
+#include "meta/features.h"
 #include "site_closed_buckets.h"
 #include "site_generations.h"
 #include "site_removal.h"
@@ -68,7 +70,8 @@ static bool has_in_force(const struct access_history *history, uint64_t horizon,
     return false;
 }
 
-/* Removing a policy or a group can grant something, but removing one of the others cannot. */
+/* Removing a policy, a group or the record of the default account can grant something, but removing
+ * one of the others cannot. The record of an account's number never does. */
 static enum err find_gone(struct site_run *run, const struct access_history *history,
                           bool *out_is_gone)
 {
@@ -79,6 +82,8 @@ static enum err find_gone(struct site_run *run, const struct access_history *his
         err = meta_bucket_find(run->io, run->meta, name, &(struct bucket){0});
     else if (history->kind == ACCESS_USER || history->kind == ACCESS_KEY)
         err = meta_access_find(run->io, run->meta, history->kind, name, &value);
+    else if (history->kind == ACCESS_ACCOUNT && !slice_equal_text(name, DEFAULT_ACCOUNT_NAME))
+        err = account_find(run->io, run->meta, name, &(struct account_id){0});
     *out_is_gone = err == ERR_NOT_FOUND;
     return *out_is_gone ? OK : err;
 }
@@ -153,8 +158,14 @@ enum err site_find_unknown(struct io *io, struct site_run *run, const struct buc
         return OK;
     TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_POLICY, &policy));
     *out_is_unknown |= tests_tags(bytes_slice(&policy));
-    TRY(find_tag_tests(io, run, ACCESS_POLICY, out_is_unknown));
-    return find_tag_tests(io, run, ACCESS_KEY, out_is_unknown);
+    /* Users and groups have inline policies, and an account has its ceiling. */
+    for (enum access_kind kind = ACCESS_USER; kind <= ACCESS_KEY; kind++)
+        TRY(find_tag_tests(io, run, kind, out_is_unknown));
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, run->meta, &level));
+    return level_has(level, FEATURE_ACCOUNTS)
+               ? find_tag_tests(io, run, ACCESS_ACCOUNT, out_is_unknown)
+               : OK;
 }
 
 enum err site_hold_unknown(struct io *io, struct site_run *run, const struct bucket *bucket)

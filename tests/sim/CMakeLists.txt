@@ -3,7 +3,7 @@ add_compile_options(-O1)
 add_library(sim_support STATIC linearizability.c sim_admin_call.c sim_body.c sim_body_files.c
             sim_census.c sim_client.c sim_encryption.c sim_ending.c sim_filling.c sim_long_outage.c
             sim_request.c sim_sectors.c sim_seeds.c sim_segment.c sim_story.c sim_story_ranges.c
-            sim_tiers.c)
+            sim_teams.c sim_tiers.c)
 target_include_directories(sim_support PUBLIC .)
 target_link_libraries(sim_support PUBLIC node cluster gateway s3 meta storaged kv runtime_sim base
                       PRIVATE node_admin node_backup meta_log storaged_format erasure
@@ -22,7 +22,7 @@ target_sources(sim_cluster PRIVATE sim_lifecycle.c sim_transitions.c sim_version
                promise.c sim_scenarios.c sim_trial.c
                sim_admin.c sim_committed.c sim_events.c sim_packing.c sim_splits.c
                sim_growth.c sim_layouts.c sim_records.c sim_room.c sim_workload.c
-               sim_buckets.c sim_renames.c sim_leaks.c sim_cluster_ending.c
+               sim_buckets.c sim_renames.c sim_leaks.c sim_cluster_ending.c sim_cluster_teams.c
                sim_snapshots.c sim_snapshot_chains.c sim_slow_installs.c sim_cluster_tiers.c)
 target_link_libraries(sim_cluster PRIVATE node_admin meta_format storaged_format PkgConfig::CRYPTO)
 shale_see_private(sim_cluster kv runtime_sim meta)
@@ -82,6 +82,7 @@ shale_sim_seeds(node_recovery_hold full 13 sim_node --encrypt)
 shale_sim_seeds(node_encrypted check 2001 sim_node --encrypt)
 shale_sim_seeds(cluster_encrypted check 2001 sim_cluster --encrypt --versions --faults 3)
 shale_sim_seeds(growth_encrypted check 2001 sim_cluster --encrypt --growth --faults 3)
+shale_sim_seeds(cluster_accounts check 1 sim_cluster --accounts --faults 3)
 shale_sim_seeds(cluster_events check 1 sim_cluster --events --faults 3)
 shale_sim_seeds(cluster_roles check 1 sim_cluster --roles --faults 3)
 shale_sim_seeds(cluster_gateways check 1 sim_cluster --gateways --faults 3)

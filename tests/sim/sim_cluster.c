@@ -8,11 +8,13 @@
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
  *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
  *             [--pack] [--splits] [--renames] [--snapshots] [--slow] [--fast] [--outage]
+ *             [--accounts]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
  * changes its profiles, and --faults is the number of such steps (sim_growth.h).
  * --events adds event notifications to the random faults (sim_events.h).
+ * --accounts adds teams to the random faults (sim_teams.h).
  * --roles gives the random faults three meta hosts, three storage hosts, and in some seeds a host
  * with all roles. Clients use the internal gateway of any of them.
  * --gateways adds two gateways to the random faults. The slow reader then uses one of them.
@@ -34,6 +36,7 @@
 #include "meta/query_mode.h"
 #include "runtime/sim_hardware.h"
 #include "sim_buckets.h"
+#include "sim_cluster_teams.h"
 #include "sim_cluster_tiers.h"
 #include "sim_events.h"
 #include "sim_growth.h"
@@ -46,6 +49,7 @@
 #include "sim_sectors.h"
 #include "sim_snapshots.h"
 #include "sim_splits.h"
+#include "sim_teams.h"
 #include "sim_versions.h"
 
 #include <inttypes.h>
@@ -511,6 +515,9 @@ static void clients_fiber(struct io *io, void *argument)
         die(world, "no fiber", "");
     world->clients_running += world->has_tiers;
     if (world->has_tiers && io_spawn(io, cluster_tiers_fiber, world) != OK)
+        die(world, "no fiber", "");
+    world->clients_running += world->team_counts != NULL;
+    if (world->team_counts != NULL && io_spawn(io, cluster_teams_fiber, world) != OK)
         die(world, "no fiber", "");
     world->clients_running += world->races;
     if (world->races && io_spawn(io, renames_client_fiber, world) != OK)
@@ -989,7 +996,7 @@ struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
     bool encrypts, packs, verbose, versions, growth, events, roles, gateways, splits, renames;
-    bool snapshots, is_slow, has_fast_drives, has_outage;
+    bool snapshots, is_slow, has_fast_drives, has_outage, accounts;
 };
 
 /* These have layouts, lifecycle rules or expectations of classes of their own. */
@@ -1016,6 +1023,7 @@ static struct arguments parse_arguments(int argc, char **argv)
                      : strcmp(argv[i], "--versions") == 0  ? &given.versions
                      : strcmp(argv[i], "--events") == 0    ? &given.events
                      : strcmp(argv[i], "--growth") == 0    ? &given.growth
+                     : strcmp(argv[i], "--accounts") == 0  ? &given.accounts
                      : strcmp(argv[i], "--roles") == 0     ? &given.roles
                      : strcmp(argv[i], "--gateways") == 0  ? &given.gateways
                                                            : NULL;
@@ -1038,7 +1046,7 @@ static struct arguments parse_arguments(int argc, char **argv)
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
                  "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles] "
                  "[--gateways] [--pack] [--splits] [--renames] [--snapshots] [--slow] [--fast] "
-                 "[--outage]");
+                 "[--outage] [--accounts]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -1051,10 +1059,10 @@ static struct arguments parse_arguments(int argc, char **argv)
                 PROMISE_HOSTS_MAX);
         exit(2);
     }
-    if ((given.events || given.gateways || given.renames) &&
+    if ((given.events || given.gateways || given.renames || given.accounts) &&
         (given.growth || given.scenarios != 0)) {
-        fprintf(stderr, "sim_cluster: --events, --gateways and --renames cannot be combined with "
-                        "--promise or --growth\n");
+        fprintf(stderr, "sim_cluster: --events, --gateways, --renames and --accounts cannot be "
+                        "combined with --promise or --growth\n");
         exit(2);
     }
     if (given.snapshots && given.scenarios != 0) {
@@ -1094,6 +1102,7 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .encrypts = given->encrypts,
                             .packs = given->packs,
                             .races = given->renames,
+                            .team_counts = totals->team_counts,
                             .is_timed = given->scenarios != 0 || given->growth,
                             .has_outage = has_outage,
                             .log_segment_bytes = has_outage ? OUTAGE_SEGMENT_BYTES : 0,
@@ -1152,6 +1161,8 @@ int main(int argc, char **argv)
     struct event_counts events = {0};
     struct split_counts splits = {0};
     struct snapshot_counts snapshots = {0};
+    uint64_t teams[TEAM_COUNTS] = {0};
+    totals->team_counts = given.accounts ? teams : NULL;
     log_set_level(given.verbose ? LOG_INFO : LOG_ERROR);
     for (uint64_t seed = given.base; seed < given.base + given.seeds; seed++) {
         fprintf(stderr, "seed %" PRIu64 "\r", seed);
@@ -1173,6 +1184,11 @@ int main(int argc, char **argv)
     if (given.snapshots)
         printf(" %" PRIu64 " snapshots, %" PRIu64 " reads of snapshots, %" PRIu64 " keys restored,",
                snapshots.taken, snapshots.reads, snapshots.restores);
+    if (given.accounts) {
+#define X(name, text) printf(" %" PRIu64 " " text ",", teams[TEAM_COUNT_##name]);
+        TEAM_COUNT_LIST(X)
+#undef X
+    }
     if (given.events)
         printf(" %" PRIu64 " events delivered, %" PRIu64 " repeated, %" PRIu64 " dropped, %" PRIu64
                " writes with 503,",

@@ -88,10 +88,11 @@ struct world {
     uint64_t scenarios[SCENARIOS_MAX], claims_checked; /* sim_scenarios.h */
     const char *scenario;                              /* that runs; NULL: none */
     unsigned clients_running;
-    bool is_idle;  /* clients pause, see client_await_work */
-    bool versions; /* buckets keep them, see sim_versions.h */
-    bool encrypts; /* sim_encryption.h */
-    bool packs;    /* sim_packing.h */
+    bool is_idle;          /* clients pause, see client_await_work */
+    bool versions;         /* buckets keep them, see sim_versions.h */
+    bool encrypts;         /* sim_encryption.h */
+    bool packs;            /* sim_packing.h */
+    uint64_t *team_counts; /* sim_teams.h; NULL: no teams */
     bool has_outage;
     uint64_t outages;                  /* after which a voter needed a copy */
     bool has_tiers;                    /* sim_cluster_tiers.h */

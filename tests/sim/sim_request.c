@@ -1,6 +1,8 @@
 /* See sim_request.h. */
 #include "sim_request.h"
 
+#include "base/hmac.h"
+#include "base/mem.h"
 #include "base/sha256.h"
 #include "base/text.h"
 #include "cluster/host_list.h"
@@ -47,6 +49,32 @@ static void hash_payload(struct slice body, char out_hex[2 * SHA256_BYTES + 1])
     text_hex(slice_of(value, sizeof value), out_hex);
 }
 
+/* A POST to "/" of IAM or STS, which s3/signer.h does not sign. */
+static void authorize_form(const struct s3_signer *signer, const struct request *request,
+                           const char *date, struct bytes *out)
+{
+    static const char names[] = "host;x-amz-content-sha256;x-amz-date";
+    char hex[2 * SHA256_BYTES + 1];
+    hash_payload(request->body, hex);
+    AUTO_STRING canonical =
+        mem_format("POST\n/\n\nhost:sim\nx-amz-content-sha256:%s\nx-amz-date:%s\n\n%s\n%s", hex,
+                   date, names, hex);
+    AUTO_STRING scope = mem_format("%.8s/us-east-1/%s/aws4_request", date, request->service);
+    hash_payload(slice_of_text(canonical), hex);
+    AUTO_STRING text = mem_format("AWS4-HMAC-SHA256\n%s\n%s\n%s", date, scope, hex);
+    AUTO_STRING secret = mem_format("AWS4%.*s", SLICE_PRINT(signer->secret));
+    const char *const chain[] = {"us-east-1", request->service, "aws4_request", text};
+    uint8_t key[SHA256_BYTES], next[SHA256_BYTES];
+    hmac_sha256(slice_of_text(secret), slice_of(date, 8), key);
+    for (size_t i = 0; i < sizeof chain / sizeof chain[0]; i++) {
+        hmac_sha256(slice_of(key, sizeof key), slice_of_text(chain[i]), next);
+        memcpy(key, next, sizeof key);
+    }
+    text_hex(slice_of(key, sizeof key), hex);
+    bytes_append_format(out, "AWS4-HMAC-SHA256 Credential=%.*s/%s, SignedHeaders=%s, Signature=%s",
+                        SLICE_PRINT(signer->access_key), scope, names, hex);
+}
+
 void request_perform(struct io *io, const struct requester *requester,
                      const struct request *request, struct memory_exchange *memory,
                      unsigned *out_status)
@@ -86,12 +114,16 @@ void request_perform(struct io *io, const struct requester *requester,
     if (requester->encrypts)
         sim_encryption_add_headers(memory, request->method, request->target);
     const char *access_key = request->access_key != NULL ? request->access_key : sim_access_key;
+    const char *secret_key = request->secret_key != NULL ? request->secret_key : sim_secret_key;
     struct s3_signer signer = {.access_key = slice_of_text(access_key),
-                               .secret = slice_of_text(sim_secret_key),
+                               .secret = slice_of_text(secret_key),
                                .region = SLICE_LITERAL("us-east-1"),
                                .now_ms = now_ms};
     AUTO_VALUE(bytes) authorization = {.max = 4096};
-    s3_signer_authorize(&signer, &memory->exchange.head, &authorization, NULL);
+    if (request->service != NULL)
+        authorize_form(&signer, request, date, &authorization);
+    else
+        s3_signer_authorize(&signer, &memory->exchange.head, &authorization, NULL);
     memory_exchange_header(memory, "authorization", bytes_slice(&authorization));
     AUTO_VALUE(s3_failure) failure = {0};
     if (memory_exchange_ready(memory, &failure) != S3_OK) {

@@ -39,7 +39,9 @@ struct request {
     struct {
         const char *name, *value; /* value NULL: not sent */
     } headers[3];
-    const char *access_key; /* NULL: root's. Every key has sim_secret_key */
+    const char *access_key; /* NULL: root's */
+    const char *secret_key; /* NULL: sim_secret_key */
+    const char *service;    /* of the signature; NULL: s3 */
     char *out_version; /* NULL, or room for REQUEST_VERSION_BYTES: the answer's x-amz-version-id */
 };
 

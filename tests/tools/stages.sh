@@ -490,6 +490,7 @@ stage_sim_slow() {
 stage_sim_features() {
     simulate "10 sim_cluster --events --encrypt --versions --faults 3" \
         "3 sim_cluster --events --faults 3" \
+        "10 sim_cluster --accounts --faults 3" \
         "3 sim_cluster --versions --faults 3" \
         "3 sim_cluster --encrypt --versions --faults 3" \
         "3 sim_cluster --roles --faults 3" \

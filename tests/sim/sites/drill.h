@@ -6,7 +6,8 @@ struct drill {
     struct run *run;
     struct sim_site *primary;
     struct readers readers;
-    unsigned serial; /* for the names of directories */
+    struct teams *teams; /* of sim_site_access */
+    unsigned serial;     /* for the names of directories */
 };
 
 /* Force the promotion of the standby. */

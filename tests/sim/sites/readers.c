@@ -184,7 +184,7 @@ void readers_begin(struct io *io, struct sim_site *primary, struct readers *read
     pair_insist(io, primary, "/access/group?name=staff&policies=readonly", NULL);
     while (readers->count < FIRST_READERS)
         add_reader(io, primary, readers);
-    secrets_begin(io, primary, &readers->secrets);
+    secrets_begin(io, primary, &readers->secrets, false);
 }
 
 void readers_change(struct io *io, struct sim_site *primary, struct readers *readers)

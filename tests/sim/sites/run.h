@@ -9,6 +9,7 @@
 #include "renames.h"
 #include "sim_seeds.h"
 #include "sim_site.h"
+#include "sim_teams.h"
 
 #define TOTAL_LIST(X)                                                                              \
     X(TWO_WAY, "two-way")                                                                          \
@@ -54,7 +55,8 @@
     X(PROMOTIONS, "forced promotions")                                                             \
     X(CANCELLED, "of them cancelled")                                                              \
     X(TOO_LATE, "of them too late to cancel")                                                      \
-    X(UNLINKS, "links removed with the peer dead")
+    X(UNLINKS, "links removed with the peer dead")                                                 \
+    TEAM_COUNT_LIST(X)
 
 enum total {
 #define X(name, text) TOTAL_##name,

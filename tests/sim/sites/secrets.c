@@ -5,6 +5,8 @@
 #include "run.h"
 #include "s3_calls.h"
 
+#include <jansson.h>
+
 enum { CACHE_MS = 5000, POLICY_BYTES_MAX = 4096 };
 
 #define RIGHTS                                                                                     \
@@ -14,6 +16,10 @@ enum { CACHE_MS = 5000, POLICY_BYTES_MAX = 4096 };
     "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"" effect "\"," RIGHTS "}]}"
 #define STATEMENT                                                                                  \
     "{\"Effect\":\"%s\",\"Principal\":{\"AWS\":\"arn:aws:iam::000000000000:user/%s\"}," RIGHTS "}"
+#define SHARE "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":\"arn:aws:iam::%s:root\"}," RIGHTS "}"
+#define CEILING_WITHOUT_READS                                                                      \
+    "{\"ceiling\":{\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"s3:Put*\",\"Resource\":\"*\"}" \
+    "}}"
 
 enum guest {
     BY_USER,
@@ -28,11 +34,13 @@ enum guest {
     BY_DOCUMENT,
     BY_BUCKET_ALLOW,
     BY_BUCKET_DENY,
+    BY_SHARING, /* this and the next are each the user "guest" of a team */
+    BY_CEILING,
+    BY_ACCOUNT,
     GUESTS,
 };
-#define ALL_GUESTS ((UINT32_C(1) << GUESTS) - 1)
 
-/* The name is that of the user and its key. A change is a target of the admin API, and a body. */
+/* The name is that of the user or its team, and of its key. A change is a target of the admin API, and a body. */
 static const struct {
     const char *name, *parameters;
     const char *withdrawal[2], *grant[2];
@@ -76,6 +84,13 @@ static const struct {
                      {"/access/policy?name=changing", POLICY("Allow")}},
     [BY_BUCKET_ALLOW] = {.name = "guest10", .parameters = "policies=writeonly"},
     [BY_BUCKET_DENY] = {.name = "guest11", .parameters = "policies=readonly"},
+    [BY_SHARING] = {.name = "guest12", .parameters = "policies=readonly"},
+    [BY_CEILING] = {"guest13",
+                    "policies=readonly",
+                    {"/accounts/set?name=guest13", CEILING_WITHOUT_READS},
+                    {"/accounts/set?name=guest13", "{\"ceiling\":null}"}},
+    [BY_ACCOUNT] = {"guest14", "policies=readonly",
+                    .withdrawal = {"/access/remove?user=guest14/guest"}},
 };
 
 static unsigned choose(struct secrets *secrets, unsigned bound)
@@ -83,6 +98,11 @@ static unsigned choose(struct secrets *secrets, unsigned bound)
     uint64_t drawn = 0;
     noise_fill((uint8_t *)&drawn, sizeof drawn, secrets->random++);
     return (unsigned)(drawn % bound);
+}
+
+static uint32_t all_guests(const struct secrets *secrets)
+{
+    return (UINT32_C(1) << secrets->guest_count) - 1;
 }
 
 static bool has(uint32_t guests, enum guest guest)
@@ -127,7 +147,7 @@ void secrets_check(struct io *io, struct sim_site *site, const struct secrets *s
         if (guests == 0 || !can_get(io, site, NULL, path))
             continue;
         checked |= guests;
-        for (enum guest guest = 0; guest < GUESTS; guest++) {
+        for (enum guest guest = 0; guest < secrets->guest_count; guest++) {
             if (has(guests, guest) && gets_lastingly(io, site, guest, path, true))
                 run_fail(site->run, "I471: %s reads %s at %s, which the primary never allowed",
                          WAYS[guest].name, path, site->name);
@@ -138,7 +158,7 @@ void secrets_check(struct io *io, struct sim_site *site, const struct secrets *s
 
 void secrets_expect_grants(struct io *io, struct sim_site *site, const struct secrets *secrets)
 {
-    for (enum guest guest = 0; secrets->site != NULL && guest < GUESTS; guest++) {
+    for (enum guest guest = 0; secrets->site != NULL && guest < secrets->guest_count; guest++) {
         bool is_granted = has(secrets->granted, guest);
         if (gets_lastingly(io, site, guest, "/secrets?list-type=2", !is_granted))
             run_fail(site->run, "%s %s access at %s, although the pair has settled",
@@ -162,11 +182,24 @@ static void require(struct io *io, struct sim_site *site, const char *method, co
         run_fail(site->run, "%s %s fails at %s", method, target, site->name);
 }
 
+/* Creates the account if it is missing. Returns its number, for mem_free. */
+static char *provide_team(struct io *io, struct sim_site *site, enum guest guest)
+{
+    AUTO_STRING set = mem_format("/accounts/set?name=%s", WAYS[guest].name);
+    AUTO_STRING show = mem_format("/accounts/show?name=%s", WAYS[guest].name);
+    pair_insist(io, site, set, NULL);
+    json_auto_t *account = pair_insist_get(io, site, show);
+    return mem_format("%s", json_string_value(json_object_get(account, "number")));
+}
+
 static void add_guest(struct io *io, struct sim_site *site, enum guest guest)
 {
     const char *name = WAYS[guest].name;
-    AUTO_STRING user = mem_format("/access/user?name=%s&%s", name, WAYS[guest].parameters);
-    AUTO_STRING key = mem_format("/access/key?user=%s", name);
+    const char *local = guest >= BY_SHARING ? "/guest" : "";
+    if (guest >= BY_SHARING)
+        mem_free(provide_team(io, site, guest));
+    AUTO_STRING user = mem_format("/access/user?name=%s%s&%s", name, local, WAYS[guest].parameters);
+    AUTO_STRING key = mem_format("/access/key?user=%s%s", name, local);
     AUTO_STRING fields =
         mem_format("{\"access_key\":\"%s\",\"secret_key\":\"%s\"}", name, sim_secret_key);
     pair_insist(io, site, user, NULL);
@@ -181,8 +214,21 @@ static void put_policy(struct io *io, const struct secrets *secrets)
                                                                : "nobody");
     if (!has(secrets->granted, BY_BUCKET_DENY))
         bytes_append_format(&policy, "," STATEMENT, "Deny", WAYS[BY_BUCKET_DENY].name);
+    for (enum guest guest = BY_SHARING; guest < secrets->guest_count; guest++) {
+        if (guest != BY_CEILING && !has(secrets->granted, guest))
+            continue;
+        AUTO_STRING number = provide_team(io, secrets->site, guest);
+        bytes_append_format(&policy, "," SHARE, number);
+    }
     bytes_append_text(&policy, "]}");
     require(io, secrets->site, "PUT", "/secrets?policy", bytes_slice(&policy));
+}
+
+static void post(struct io *io, struct sim_site *site, const char *target, const char *body)
+{
+    unsigned status = pair_post(io, site, target, body);
+    if (status != 200 && status != 404) /* it is gone already */
+        pair_insist(io, site, target, body);
 }
 
 /* Give the primary what `granted` says of this guest. */
@@ -199,10 +245,12 @@ static void apply(struct io *io, struct secrets *secrets, enum guest guest)
     } else if (change[0] == NULL) {
         add_guest(io, secrets->site, guest);
     } else {
-        unsigned status = pair_post(io, secrets->site, change[0], change[1]);
-        if (status != 200 && status != 404) /* it is gone already */
-            pair_insist(io, secrets->site, change[0], change[1]);
+        post(io, secrets->site, change[0], change[1]);
     }
+    if (guest == BY_ACCOUNT && grants) /* it has a new number */
+        put_policy(io, secrets);
+    else if (guest == BY_ACCOUNT)
+        post(io, secrets->site, "/accounts/remove?name=guest14", NULL);
 }
 
 static void write_secret(struct io *io, struct secrets *secrets)
@@ -210,7 +258,7 @@ static void write_secret(struct io *io, struct secrets *secrets)
     AUTO_STRING path = mem_format("/secrets/%u", secrets->count);
     if (secrets->count == SECRETS_MAX)
         return;
-    secrets->of[secrets->count++] = (struct secret){true, ALL_GUESTS & ~secrets->granted};
+    secrets->of[secrets->count++] = (struct secret){true, all_guests(secrets) & ~secrets->granted};
     require(io, secrets->site, "PUT", path, slice_of_text(path));
 }
 
@@ -230,8 +278,8 @@ static void take_over(struct io *io, struct sim_site *primary, struct secrets *s
 {
     secrets_note_review(secrets);
     secrets->site = primary;
-    secrets->granted = choose(secrets, ALL_GUESTS + 1);
-    for (enum guest guest = 0; guest < GUESTS; guest++)
+    secrets->granted = choose(secrets, all_guests(secrets) + 1);
+    for (enum guest guest = 0; guest < secrets->guest_count; guest++)
         apply(io, secrets, guest);
     write_secret(io, secrets);
 }
@@ -241,7 +289,7 @@ void secrets_change(struct io *io, struct sim_site *primary, struct secrets *sec
 {
     if (secrets->site != primary)
         take_over(io, primary, secrets);
-    enum guest guest = choose(secrets, GUESTS);
+    enum guest guest = choose(secrets, secrets->guest_count);
     for (; steps > 0; steps--) {
         unsigned choice = choose(secrets, 6);
         if (choice == 0) {
@@ -249,23 +297,25 @@ void secrets_change(struct io *io, struct sim_site *primary, struct secrets *sec
         } else if (choice == 1) {
             delete_secrets(io, secrets);
         } else {
-            guest = choice == 2 ? guest : choose(secrets, GUESTS);
+            guest = choice == 2 ? guest : choose(secrets, secrets->guest_count);
             secrets->granted ^= UINT32_C(1) << guest;
             apply(io, secrets, guest);
         }
     }
 }
 
-void secrets_begin(struct io *io, struct sim_site *primary, struct secrets *secrets)
+void secrets_begin(struct io *io, struct sim_site *primary, struct secrets *secrets,
+                   bool with_teams)
 {
-    *secrets = (struct secrets){.random = ~primary->run->seed << 24};
+    *secrets = (struct secrets){.guest_count = with_teams ? GUESTS : BY_SHARING,
+                                .random = ~primary->run->seed << 24};
     require(io, primary, "PUT", "/secrets", slice_of(NULL, 0));
     pair_insist(io, primary, "/access/policy?name=changing", POLICY("Deny"));
     pair_insist(io, primary, "/access/policy?name=banned", POLICY("Deny"));
     pair_insist(io, primary, "/access/group?name=changing&policies=writeonly", NULL);
     pair_insist(io, primary, "/access/group?name=banned&policies=banned", NULL);
     pair_insist(io, primary, "/access/group?name=invited&policies=readonly", NULL);
-    for (enum guest guest = 0; guest < GUESTS; guest++)
+    for (enum guest guest = 0; guest < secrets->guest_count; guest++)
         add_guest(io, primary, guest);
     take_over(io, primary, secrets);
 }

@@ -12,6 +12,7 @@ enum { SECRETS_MAX = 128 };
 /* Sets of guests have one bit for each. Starts zeroed. */
 struct secrets {
     struct sim_site *site; /* the primary that has exactly the grants below, or NULL */
+    unsigned guest_count;
     uint32_t granted;
     struct secret {
         bool is_live;
@@ -21,8 +22,9 @@ struct secrets {
     uint64_t random; /* its own, so that the other draws of a seed do not depend on it */
 };
 
-/* Create the bucket and the guests. */
-void secrets_begin(struct io *io, struct sim_site *primary, struct secrets *secrets);
+/* Create the bucket and the guests, with or without those who are in the accounts of teams. */
+void secrets_begin(struct io *io, struct sim_site *primary, struct secrets *secrets,
+                   bool with_teams);
 /* Take so many random steps: grants, withdrawals, writes and deletions. The first at another
  * primary, or after a review, sets every grant anew. */
 void secrets_change(struct io *io, struct sim_site *primary, struct secrets *secrets,

@@ -1,5 +1,6 @@
 /* Access changes while the standby lags, and the lag ends in every possible way. No request may
- * read what the primary never allowed (secrets.h; docs/reference/sites.md#access).
+ * read what the primary never allowed (secrets.h; docs/reference/sites.md#access). Teams work
+ * meanwhile, and stay apart and within their totals at both sites (sim_teams.h).
  *
  * sim_site_access [--seeds N] [--base SEED] [--verbose] */
 #include "base/mem.h"
@@ -18,10 +19,49 @@ enum {
     NOTICE_MS = 20000, /* until both sites have followed a change */
 };
 
+/* --- the teams --- */
+
+struct visit {
+    teams_fn *fn;
+    void *argument;
+};
+
+static enum err visit_host(struct io *io, struct host *host, void *argument)
+{
+    const struct visit *visit = argument;
+    visit->fn(io, host->node, host->metrics, visit->argument);
+    return OK;
+}
+
+static void call_site(struct io *io, void *site, teams_fn *fn, void *argument)
+{
+    /* The result of `fn` stays unset if the host does not serve. */
+    (void)host_call(io, site_ready_host(site), visit_host, &(struct visit){fn, argument});
+}
+
+#define PLACE(site) (&(struct teams_place){(site)->run->sim, (site)->run->seed, (site), call_site})
+
+static void compare_teams(struct io *io, struct drill *drill)
+{
+    struct run *run = drill->run;
+    AUTO_STRING first = teams_describe(io, PLACE(&run->sites[0]));
+    AUTO_STRING second = teams_describe(io, PLACE(&run->sites[1]));
+    if (first == NULL || second == NULL)
+        run_fail(run, "the teams of a settled pair cannot be read");
+    if (strcmp(first, second) != 0)
+        run_fail(run, "the teams of a settled pair differ:\n%s\n%s", first, second);
+    for (unsigned i = 0; i < SITES; i++)
+        teams_check_limits(io, drill->teams, PLACE(&run->sites[i]));
+}
+
+/* --- the script --- */
+
 static void check_sites(struct io *io, struct drill *drill)
 {
-    for (unsigned i = 0; i < SITES; i++)
+    for (unsigned i = 0; i < SITES; i++) {
         secrets_check(io, &drill->run->sites[i], &drill->readers.secrets);
+        teams_check_isolation(io, drill->teams, PLACE(&drill->run->sites[i]));
+    }
 }
 
 static void watch(struct io *io, struct drill *drill)
@@ -51,6 +91,7 @@ static void lag(struct io *io, struct drill *drill)
         network_set_route(drill->primary, routes[run_choose(run, 4)]);
         network_set_route(site_peer(drill->primary), routes[1 + run_choose(run, 3)]);
         secrets_change(io, drill->primary, &drill->readers.secrets, 1 + run_choose(run, STEPS_MAX));
+        teams_change(io, drill->teams, PLACE(drill->primary));
         run_sleep(io, run_choose(run, PAUSE_MS_MAX));
         crash_sometimes(io, drill, &run->sites[run_choose(run, SITES)]);
         check_sites(io, drill);
@@ -81,6 +122,7 @@ static void settle(struct io *io, struct drill *drill)
     drill_settle(io, drill, "after a review");
     for (unsigned i = 0; i < SITES; i++)
         secrets_expect_grants(io, &drill->run->sites[i], &drill->readers.secrets);
+    compare_teams(io, drill);
 }
 
 /* The former primary returns before anything is reviewed. */
@@ -95,6 +137,9 @@ static void fail_over(struct io *io, struct drill *drill, const char *options)
     run->totals[TOTAL_PROMOTIONS]++;
     crash_sometimes(io, drill, site);
     watch(io, drill);
+    teams_note_return(drill->teams);
+    if (pair_status_of(io, site).is_settled)
+        teams_check_limits(io, drill->teams, PLACE(site));
     if (run_choose(run, 4) == 0 && pair_post(io, site, "/site/cancel", NULL) == 200) {
         run->totals[TOTAL_CANCELLED]++;
         lag(io, drill);
@@ -157,11 +202,13 @@ static void let_histories_age(struct io *io, struct drill *drill, int64_t days, 
 static void script_fiber(struct io *io, void *argument)
 {
     struct run *run = argument;
-    struct drill drill = {.run = run, .primary = &run->sites[0]};
+    struct drill drill = {.run = run,
+                          .primary = &run->sites[0],
+                          .teams = teams_new(run->seed, &run->totals[TOTAL_ACCOUNTS])};
     (void)io_set_deadline(io, UINT64_MAX);
     for (unsigned i = 0; i < SITES; i++)
         drill_restart(io, &run->sites[i]);
-    secrets_begin(io, drill.primary, &drill.readers.secrets);
+    secrets_begin(io, drill.primary, &drill.readers.secrets, true);
     put(io, drill.primary, "/stuck");
     pair_add(io, run);
     lag(io, &drill);
@@ -175,6 +222,7 @@ static void script_fiber(struct io *io, void *argument)
     for (unsigned i = 0; i < SITES; i++)
         site_stop_hosts(io, &run->sites[i]);
     network_drain(io, run);
+    teams_free(drill.teams);
     run->has_ended = true;
 }
 

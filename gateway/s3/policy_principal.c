@@ -70,13 +70,14 @@ static struct slice or_default(struct slice number)
     return number.bytes > 0 ? number : SLICE_LITERAL(S3_ACCOUNT_ID);
 }
 
-/* Whether a principal in a policy of the account `owner` is one of `account` (I740). */
+/* Whether a principal in a policy of the account `owner` is one of `account` (I740). A team's
+ * bucket has no old policy; its only unmarked one is that of a recovery, which admits only root. */
 static bool is_of_account(struct slice text, bool knows_iam, struct slice owner,
                           struct slice account)
 {
     struct slice number = number_in(text);
     bool counts =
-        knows_iam && number.bytes > 0 && (s3_is_team_number(number) || s3_is_team_number(owner));
+        number.bytes > 0 && (s3_is_team_number(owner) || (knows_iam && s3_is_team_number(number)));
     return slice_equal(or_default(counts ? number : owner), or_default(account));
 }
 

@@ -5,5 +5,5 @@
 #pragma once
 #include "site_run.h"
 
-/* Take what exceeds a team's total from the unused quotas of its buckets, in equal proportion. */
+/* budget_provide for every team. */
 enum err site_fit_budgets(struct site_run *run);

@@ -1,4 +1,4 @@
-"""Two teams with equal names and the widest policies, and what must hold for them at another site or after a recovery."""
+"""Two teams with equal names and the widest policies, and what must hold for them after a disaster."""
 
 import dataclasses
 

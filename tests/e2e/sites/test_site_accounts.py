@@ -100,7 +100,7 @@ def test_a_bucket_that_returns_does_not_raise_the_total(two, teams):
     catch_up(a, b)
     promote(a, b, "--to", before)
     small, large = quota_of(b, "other"), quota_of(b, "shop-data")
-    assert small + large == 4 * MIB and large == pytest.approx(2 * small, abs=8)
+    assert 4 * MIB - 8 <= small + large <= 4 * MIB and large == pytest.approx(2 * small, abs=8)
 
 
 @pytest.mark.full

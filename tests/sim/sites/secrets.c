@@ -18,7 +18,8 @@ enum { CACHE_MS = 5000, POLICY_BYTES_MAX = 4096 };
     "{\"Effect\":\"%s\",\"Principal\":{\"AWS\":\"arn:aws:iam::000000000000:user/%s\"}," RIGHTS "}"
 #define SHARE "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":\"arn:aws:iam::%s:root\"}," RIGHTS "}"
 #define CEILING_WITHOUT_READS                                                                      \
-    "{\"ceiling\":{\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"s3:Put*\",\"Resource\":\"*\"}" \
+    "{\"ceiling\":{\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"s3:Put*\","                    \
+    "\"Resource\":\"*\"}"                                                                          \
     "}}"
 
 enum guest {
@@ -40,7 +41,8 @@ enum guest {
     GUESTS,
 };
 
-/* The name is that of the user or its team, and of its key. A change is a target of the admin API, and a body. */
+/* The name is that of the user or its team, and of its key. A change is a target of the admin API,
+ * and a body. */
 static const struct {
     const char *name, *parameters;
     const char *withdrawal[2], *grant[2];

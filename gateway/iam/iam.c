@@ -186,7 +186,8 @@ static struct slice list_name(struct slice name)
 static bool is_text(struct slice value)
 {
     for (size_t i = 0; i < value.bytes; i++) {
-        if (value.data[i] < ' ' && memchr("\t\n\r", value.data[i], 3) == NULL)
+        uint8_t c = value.data[i];
+        if (c < ' ' && c != '\t' && c != '\n' && c != '\r')
             return false;
     }
     return s3_utf8_valid(value);

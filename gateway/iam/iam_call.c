@@ -47,7 +47,7 @@ struct slice iam_parameter(const struct iam_call *call, const char *name)
 static bool is_name(struct slice name)
 {
     for (size_t i = 0; i < name.bytes; i++)
-        if (!isalnum(name.data[i]) && memchr("._@+=-", name.data[i], 6) == NULL)
+        if (!isalnum(name.data[i]) && (name.data[i] == 0 || strchr("._@+=-", name.data[i]) == NULL))
             return false;
     return name.bytes > 0;
 }

@@ -40,7 +40,7 @@ static enum s3_error read_body(struct io *io, struct context *context, struct bu
 
 enum s3_error query_form_read(struct io *io, struct context *context, struct query_form *form)
 {
-    struct slice text;
+    struct slice text = {0};
     form->context = context;
     TRY(access_enter_form(io, context));
     /* As for an upload's form, the user is unknown yet, and the memory counts as the

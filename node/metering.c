@@ -12,7 +12,7 @@
 
 #include <inttypes.h>
 
-enum { STORE_MS = 15 * 60'000, RETRY_MS = 60'000, CLOSE_MS = 60'000, CALL_ROUNDS_MAX = 3 };
+enum { STORE_MS = 15 * 60000, RETRY_MS = 60000, CLOSE_MS = 60000, CALL_ROUNDS_MAX = 3 };
 #define STOP_NS (5 * IO_NS_PER_S)
 #define CALLED_NS (30 * IO_NS_PER_S)
 

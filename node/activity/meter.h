@@ -8,7 +8,7 @@
 enum { METER_BYTES_IN = REQUEST_KINDS, METER_BYTES_OUT, METER_COUNTERS };
 
 /* Beyond this, further buckets count as METER_OTHER_BUCKETS of their owner, up to twice as many. */
-enum { METER_READINGS_MAX = 32'768 };
+enum { METER_READINGS_MAX = 32768 };
 #define METER_OTHER_BUCKETS "(other)"
 
 struct meter_reading {

@@ -10,7 +10,7 @@
 #include "s3/json_fields.h"
 
 #define ACTION "list the unused keys"
-#define DAY_MS UINT64_C(86'400'000)
+#define DAY_MS UINT64_C(86400000)
 #define STORE_NS (10 * IO_NS_PER_S)
 enum { DAYS_DEFAULT = 90, EXAMINED_MAX = 2000 };
 

@@ -14,7 +14,7 @@
 #define SETTING_BILL_DAYS ((enum setting_kind)162)     /* id: day, or 0; bill_days.h */
 
 /* Days are counted from 1970, in UTC. */
-#define BILL_DAY_MS UINT64_C(86'400'000)
+#define BILL_DAY_MS UINT64_C(86400000)
 enum { BILL_DAY_MAX = (1 << 20) - 1 };
 static inline uint32_t bill_day_of(uint64_t ms)
 {

@@ -146,8 +146,14 @@ static void samples_deinit(struct samples *samples)
 
 static enum err find_buckets(struct io *io, const struct bill_scope *scope, struct samples *samples)
 {
-    AUTO_VALUE(bucket_iterator)
-    buckets = {.client = samples->meta, .prefix = slice_of_text(scope->bucket), .looks_up = true};
+    AUTO_VALUE(bytes) terms = {0};
+    AUTO_VALUE(bucket_iterator) buckets = {.client = samples->meta, .looks_up = true};
+    struct account_id team;
+    enum err err = account_find(io, samples->meta, slice_of_text(scope->account), &team);
+    if (err == OK)
+        buckets = account_bucket_candidates(samples->meta, &team, &terms);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    buckets.prefix = slice_of_text(scope->bucket);
     while (bucket_iterator_next(io, &buckets)) {
         const struct bucket *bucket = buckets.bucket;
         struct bill_entry entry = bill_entry_of(bucket->owner, bucket->name, scope->to);

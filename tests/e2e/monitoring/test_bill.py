@@ -1,5 +1,6 @@
 """The bill counts exactly, survives restarts, and shows a team only its own. So do the uses of keys."""
 
+import concurrent.futures
 import csv
 import datetime
 import io
@@ -7,7 +8,7 @@ import signal
 
 import botocore
 import pytest
-from helpers import gcs, webhdfs
+from helpers import gcs, webhdfs, wire
 from helpers.accounts import Team, allow
 from helpers.admin_api import checked_call
 from helpers.console_client import Console
@@ -23,7 +24,8 @@ WEBSITES = ("--website-address", "127.0.0.1:0", "--website-domain", DOMAIN)
 
 @pytest.fixture
 def host(new_server):
-    return new_server(flags=[*gcs.LISTENER, *webhdfs.LISTENER, *WEBSITES]).start()
+    """A request is counted just after its response, which only one reactor puts before the next request."""
+    return new_server(flags=["--reactors", "1", *gcs.LISTENER, *webhdfs.LISTENER, *WEBSITES]).start()
 
 
 def day(offset=0):
@@ -81,18 +83,26 @@ def test_requests_traffic_and_classes_are_counted_exactly(host):
     assert (days["rows"][-1]["day"], days["rows"][-1]["bucket"]) == (days["to"], None)
 
 
-def test_every_protocol_is_counted(host):
-    site = Site(host, host.client(), INDEX, ["index.html"])
+@pytest.mark.parametrize("is_teams", [False, True])
+def test_every_protocol_is_counted(host, is_teams):
+    """In a team's bucket, root is a stranger who is allowed."""
+    site = Site(host, Team(host, "shop").s3 if is_teams else host.client(), INDEX, ["index.html"])
     google, hadoop, console = gcs.Client.with_secret(host), webhdfs.WebHdfs(host), Console(host.admin_port).login()
     bucket, read, write, listing = site.bucket, (1, 0, 0), (0, 1, 0), (0, 0, 1)
     for request, added in [
         (lambda: site.get("/"), read),
         (lambda: google.put(bucket, "g", b"data"), write),
+        (lambda: google.chunk(google.begin(bucket, "r"), "0-3/4", b"data"), (0, 2, 0)),
+        (lambda: google.call("POST", f"{gcs.path_of(bucket, 'g')}/copyTo/b/{bucket}/o/c"), write),
         (lambda: google.read(bucket, "g"), read),
         (lambda: google.get(bucket, "g"), read),
         (lambda: google.call("GET", f"/storage/v1/b/{bucket}/o"), listing),
         (lambda: google.call("DELETE", gcs.path_of(bucket, "g")), write),
         (lambda: hadoop.create(f"/{bucket}/h", b"data"), write),
+        (lambda: hadoop.call("APPEND", f"/{bucket}/h", b"more"), write),
+        (lambda: hadoop.call("MKDIRS", f"/{bucket}/d"), write),
+        (lambda: hadoop.call("RENAME", f"/{bucket}/c", destination=f"/{bucket}/d/c"), write),
+        (lambda: hadoop.kind(f"/{bucket}/h"), read),
         (lambda: hadoop.read(f"/{bucket}/h"), read),
         (lambda: hadoop.names(f"/{bucket}"), listing),
         (lambda: hadoop.call("DELETE", f"/{bucket}/h"), write),
@@ -145,6 +155,19 @@ def test_a_team_sees_only_its_own_also_of_a_reused_name(host):
         assert f'shale_account_requests_total{{account="{name}"}}' in host.admin("/metrics/traffic")[1]
 
 
+@pytest.mark.full
+def test_a_team_keeps_its_share_of_the_bucket_metrics(host):
+    lab = Team(host, "lab")
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda number: wire.request(host, "PUT", f"a-{number:03}"), range(1000)))
+    fill(lab.s3, "zebra", b"four")
+    lines = host.admin("/metrics/buckets")[1].splitlines()
+    assert sum(line.startswith("shale_bucket_objects{") for line in lines) == 1000
+    assert {'shale_bucket_used_bytes{bucket="zebra"} 4', "shale_bucket_metrics_truncated 1"} <= set(lines)
+    assert day() in bill(host)["unsampled_days"]  # too many to measure on request
+    assert bill(host, account="lab")["rows"][0]["stored_bytes"] == {"STANDARD": 4}
+
+
 def test_names_stay_text_in_the_csv(host):
     names = ["00123", "1e5", "2024-01-01"]
     for name in names:
@@ -176,6 +199,7 @@ def test_a_crash_keeps_what_was_stored_and_counts_nothing_twice(host):
     assert row_of(host.start(), "orders") == stored
 
 
+@pytest.mark.full
 def test_a_cluster_with_a_gateway_counts_exactly_across_restarts(new_role_cluster):
     cluster = new_role_cluster("***g").start()
     fill(cluster.hosts[0].client(), "orders")

@@ -5,7 +5,7 @@
 #include "load_table.h"
 #include "service.h"
 
-enum { FIRST_DAY = 20454, MANY = 10'000 }; /* the service starts on that day */
+enum { FIRST_DAY = 20454, MANY = 10000 }; /* the service starts on that day */
 #define SHOP "account/742533861554/shop"
 
 /* --- faults --- */
@@ -73,7 +73,7 @@ static void begin(struct io *io, void *meta)
 
 static void await_tasks(struct io *io, void *)
 {
-    assert_int_equal(io_sleep_ms(io, 61'000), OK);
+    assert_int_equal(io_sleep_ms(io, 61000), OK);
 }
 
 static void check_three_days(struct io *io, void *meta)
@@ -93,7 +93,7 @@ static void check_three_days(struct io *io, void *meta)
 
 static void await_store(struct io *io, void *)
 {
-    assert_int_equal(io_sleep_ms(io, 15 * 60'000), OK);
+    assert_int_equal(io_sleep_ms(io, 15 * 60000), OK);
 }
 
 static void a_node_samples_each_day_that_it_sees_end(void **)
@@ -206,7 +206,7 @@ static void ten_thousand_buckets_are_counted_exactly(void **)
 
 static void use_keys(struct io *io, void *meta)
 {
-    static const uint64_t hour_ms = 3'600'000, start_ms = FIRST_DAY * BILL_DAY_MS + hour_ms;
+    static const uint64_t hour_ms = 3600000, start_ms = FIRST_DAY * BILL_DAY_MS + hour_ms;
     struct key_notes *notes = key_notes_new();
     struct identity key = {.access_key = "key"};
     AUTO_VALUE(key_uses) early = {0};

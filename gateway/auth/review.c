@@ -11,7 +11,6 @@
 #include "s3/json_fields.h"
 #include "s3/json_footprint.h"
 #include "s3/name.h"
-#include "s3/policy_dialect.h"
 #include "s3/statement.h"
 
 #include <limits.h>
@@ -198,37 +197,33 @@ static void group_policies_deinit(struct group_policies *policies)
         s3_policy_unref(policies->of[i]);
 }
 
-static enum s3_error keep_policy(const struct review *review, const char *name, struct slice text,
-                                 struct group_policies *policies)
-{
-    struct cache *compiled = access_cache_entries(review->page->io, review->reviewed->context);
-    if (policies->count == PERMISSIONS_POLICIES_MAX)
-        return S3_FAIL(S3_INTERNAL_ERROR, "a group has too many policies");
-    TRY(access_cache_policy(compiled, text, slice_of(NULL, 0), &policies->of[policies->count]));
-    policies->names[policies->count++] = name;
-    return S3_OK;
-}
-
 static enum s3_error load_policies(const struct review *review, const json_t *group,
                                    struct group_policies *policies)
 {
+    struct page *page = review->page;
+    struct cache *compiled = access_cache_entries(page->io, review->reviewed->context);
     const json_t *names = json_object_get(group, "policies");
+    json_t *documents = json_object_get(group, "inline");
+    if (json_array_size(names) + json_object_size(documents) > PERMISSIONS_POLICIES_MAX)
+        return S3_FAIL(S3_INTERNAL_ERROR, "a group has too many policies");
     for (size_t i = 0; i < json_array_size(names); i++) {
         AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
-        enum err err = permissions_find_policy(review->page->io, review->page->meta,
+        enum err err = permissions_find_policy(page->io, page->meta,
                                                slice_of_text(statement_text(names, i)), &text);
         if (err == ERR_NOT_FOUND)
             continue;
         TRY(s3_error_from(err, "policy"));
-        TRY(keep_policy(review, statement_text(names, i), bytes_slice(&text), policies));
+        TRY(access_cache_policy(compiled, bytes_slice(&text), slice_of(NULL, 0),
+                                &policies->of[policies->count]));
+        policies->names[policies->count++] = statement_text(names, i);
     }
     const char *name = NULL;
     json_t *document = NULL;
-    json_object_foreach(json_object_get(group, "inline"), name, document)
+    json_object_foreach(documents, name, document)
     {
-        AUTO_STRING text = json_dumps(document, JSON_COMPACT);
-        AUTO_STRING marked = mem_format("{" S3_POLICY_IAM_MARK "%s", text != NULL ? text + 1 : "");
-        TRY(keep_policy(review, name, slice_of_text(marked), policies));
+        TRY(s3_error_from(record_policy_compile(compiled, document, &policies->of[policies->count]),
+                          "inline policy"));
+        policies->names[policies->count++] = name;
     }
     return S3_OK;
 }

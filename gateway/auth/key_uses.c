@@ -79,6 +79,7 @@ static void put_use(struct key_uses *uses, struct key_use use)
     uint32_t at = position_of(uses, use.hash);
     if (at == uses->count || uses->of[at].hash != use.hash) {
         ARRAY_GROW(uses->of, uses->count, uses->capacity);
+        assert(uses->of != NULL);
         memmove(&uses->of[at + 1], &uses->of[at], (uses->count++ - at) * sizeof use);
     }
     uses->of[at] = use;
@@ -99,6 +100,7 @@ static void forget_oldest(struct key_uses *uses)
 /* A reader appends to `uses`. */
 static enum err code_row(struct codec codec, struct key_uses *uses)
 {
+    bool is_reading = codec_reading(&codec);
     uint32_t count = uses->count;
     uint64_t since_s = uses->since_ms / 1000;
     codec_version(&codec, ROW_VERSION);
@@ -106,10 +108,10 @@ static enum err code_row(struct codec codec, struct key_uses *uses)
     codec_count(&codec, &count, ROW_USES_MAX, sizeof(uint64_t));
     uses->since_ms = MAX(uses->since_ms, since_s * 1000);
     for (uint32_t i = 0; i < count; i++) {
-        struct key_use use = codec_reading(&codec) ? (struct key_use){0} : uses->of[i];
+        struct key_use use = !is_reading && i < uses->count ? uses->of[i] : (struct key_use){0};
         codec_u64(&codec, &use.hash);
         codec_number(&codec, &use.used_s, TIME_S_MAX);
-        if (codec_reading(&codec))
+        if (is_reading)
             ARRAY_APPEND(uses->of, uses->count, uses->capacity, use);
     }
     return codec_finish(&codec, "uses of keys");

@@ -62,8 +62,8 @@ uint32_t meter_count(const struct meter *meter)
 static bool add(struct meter *meter, const struct meter_reading *reading, uint32_t count_max)
 {
     uint32_t day = meter->day;
-    uint64_t hash = hash64_of(slice_of_text(reading->bucket)) +
-                    3 * hash64_of(slice_of_text(reading->owner)) + day;
+    uint64_t hash = hash64_of(slice_of(reading->bucket, strlen(reading->bucket))) +
+                    3 * hash64_of(slice_of(reading->owner, strlen(reading->owner))) + day;
     struct stripe *stripe = &meter->stripes[hash % STRIPES];
     struct link **chain = &stripe->chains[hash / STRIPES % CHAINS];
     pthread_mutex_lock(&stripe->mutex);

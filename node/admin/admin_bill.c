@@ -67,10 +67,12 @@ static uint32_t first_of_month(uint32_t day)
 
 static bool copy_name(struct slice name, char *out, size_t out_bytes)
 {
+    out[0] = '\0';
+    if (name.data == NULL)
+        return true;
     if (name.bytes >= out_bytes || slice_find(name, 0) < name.bytes)
         return false;
-    if (name.bytes > 0)
-        memcpy(out, name.data, name.bytes);
+    memcpy(out, name.data, name.bytes);
     out[name.bytes] = '\0';
     return true;
 }
@@ -112,7 +114,7 @@ static const char *parse(const struct admin_query *query, struct bill_request *r
     if (!copy_name(account, request->account, sizeof request->account) ||
         !copy_name(admin_query_text(query, "bucket"), request->bucket, sizeof request->bucket))
         return "no bucket can have this name";
-    if (after.bytes > 0 && !parse_after(after, &report->after))
+    if (after.data != NULL && after.bytes > 0 && !parse_after(after, &report->after))
         return "?after= is not the `next` of a page";
     scope->account = request->account[0] != '\0' ? request->account : NULL;
     scope->bucket = request->bucket[0] != '\0' ? request->bucket : NULL;

@@ -70,10 +70,12 @@ static struct bill_line *line_of(struct bill_report *report, const struct bill_e
     if (compare_keys(&key, &report->after) <= 0 ||
         (report->is_truncated && compare_keys(&key, &report->last) > 0))
         return NULL;
-    if (report->count == 0 || compare_keys(&key, &report->lines[report->count - 1]) != 0) {
+    if (report->lines == NULL || report->count == 0 ||
+        compare_keys(&key, &report->lines[report->count - 1]) != 0) {
         bool has_room =
             ARRAY_TRY_GROW(report->lines, report->count, report->capacity, 2 * BILL_LINES_MAX);
         assert(has_room);
+        assert(report->lines != NULL);
         report->lines[report->count++] = (struct bill_line){.key = key};
     }
     return &report->lines[report->count - 1];

@@ -164,6 +164,7 @@ static void divide(struct io *io, struct bill_batch *batch)
 {
     struct bill_item *items = batch->items;
     uint32_t count = 0;
+    batch->chain_count = batch->chain_capacity = 0;
     qsort(items, batch->count, sizeof *items, compare_entries);
     for (uint32_t i = 0; i < batch->count; i++) {
         if (count > 0 && compare_entries(&items[count - 1], &items[i]) == 0) {
@@ -356,14 +357,15 @@ static enum err walk_pages(struct io *io, const struct walk *walk)
     while (prefix <= last_prefix) {
         AUTO(setting_page) rows = NULL;
         TRY(meta_setting_list(io, walk->meta, walk->kind, from, &rows));
-        for (const struct setting *row = rows->settings; row < rows->settings + rows->count;
-             row++) {
+        for (uint32_t i = 0; i < rows->count; i++) {
+            const struct setting *row = &rows->settings[i];
             uint32_t day = day_of_id(row->id);
             if (row->id >> 32 <= last_prefix && scope->from <= day && day <= scope->to)
                 TRY(handle_page(io, walk, row));
         }
         if (!rows->truncated)
             break;
+        assert(rows->count == META_SETTING_LIST_MAX);
         uint64_t next = rows->settings[rows->count - 1].id + 1;
         prefix = (next >> 32) + (day_of_id(next) > scope->to);
         from = MAX(next, first_id(prefix, scope->from));

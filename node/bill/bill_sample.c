@@ -112,8 +112,9 @@ static enum err divide(struct io *io, struct meta_client *meta, bool pauses, str
 static void report(const struct sample *sample, uint32_t day, bill_visit_fn *visit, void *context)
 {
     struct bill_entry entry = bill_entry_of(sample->bucket.owner, sample->bucket.name, day);
-    for (; entry.storage_class < STORAGE_CLASS_COUNT; entry.storage_class++) {
-        entry.values[0] = sample->bytes[entry.storage_class];
+    for (unsigned id = 0; id < STORAGE_CLASS_COUNT; id++) {
+        entry.storage_class = (uint8_t)id;
+        entry.values[0] = sample->bytes[id];
         if (entry.values[0] > 0)
             visit(context, &entry);
     }

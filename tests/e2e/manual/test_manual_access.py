@@ -15,7 +15,9 @@ def run_guide(folder, page):
     return run_isolated(folder, examples("docs/start/installation.md") + examples(page))
 
 
-@pytest.mark.parametrize("page", ["docs/use/users.md", "docs/use/quotas.md", "docs/use/notifications.md"])
+@pytest.mark.parametrize(
+    "page", ["docs/use/users.md", "docs/use/accounts.md", "docs/use/quotas.md", "docs/use/notifications.md"]
+)
 def test_the_examples_of_a_guide_work(tmp_path, page):
     run_guide(tmp_path, page)
 

@@ -68,17 +68,41 @@ def test_a_user_creates_a_limited_key_in_either_dialect(site, new_server):
 def test_a_chosen_name_takes_nothing_over(site):
     user, other, bucket = user_with(site), user_with(site), site.bucket()
     mine, theirs, keyless = added(user), added(other), site.user().name
-    policy = json.loads(document(allow("GetObject", f"{bucket}/*", Principal={"AWS": "newcomer"}))) | {"Dialect": "aws"}
-    site.root.must("PUT", bucket, query={"policy": ""}, body=json.dumps(policy))
     for name in ACCESS_KEY, user.name, other.name, mine.access_key, theirs.access_key:
         assert add(user, name, secretKey="replacement") == 400
-    assert [add(user, name) for name in (keyless, "newcomer")] == [403, 403]
+    assert add(user, keyless) == 403
     assert add(user, unique("key"), targetUser=other.name) == 403
     assert add(user_with(site, deny("admin:CreateServiceAccount")), unique("key")) == 403
     for name, status in (mine.access_key, 409), (theirs.access_key, 409), (user.name, 403):
         body = {"access_key": name, "secret_key": "replacement"}
         assert console_of(user).call("POST", f"api/admin/access/key?user={user.name}", body).status == status
     assert [key.status("GET", bucket) for key in (user, mine, theirs)] == [200] * 3
+
+
+@pytest.mark.parametrize("is_policy_first", [True, False])
+def test_a_chosen_name_gains_nothing_from_a_policy(site, is_policy_first):
+    user, bucket, name = unique("user"), site.bucket(), unique("key")
+    assert add_user(site.root, user) == 200
+    grants = [
+        allow("GetObject", f"{bucket}/named", Principal={"AWS": name}),
+        allow("GetObject", f"{bucket}/arn", Principal={"AWS": f"arn:aws:iam::000000000000:user/{name}"}),
+        allow("GetObject", f"{bucket}/id", Principal="*", Condition={"StringEquals": {"aws:userid": name}}),
+        allow("GetObject", f"{bucket}/${{aws:userid}}", Principal="*"),
+        allow("GetObject", f"{bucket}/user", Principal={"AWS": user}),
+        allow("GetObject", f"{bucket}/denied", Principal={"AWS": user}),
+        deny("GetObject", f"{bucket}/denied", Principal={"AWS": name}),
+    ]
+    policy = json.dumps(json.loads(document(*grants)) | {"Dialect": "aws"})
+    steps = [
+        lambda: site.root.must("PUT", bucket, query={"policy": ""}, body=policy),
+        lambda: add(Caller(site, user, "password1"), name),
+    ]
+    for step in steps if is_policy_first else reversed(steps):
+        step()
+    keys = ["named", "arn", "id", name, "user", "denied"]
+    for key in keys:
+        site.root.must("PUT", bucket, key)
+    assert [key for key in keys if Caller(site, name, SECRET).status("GET", bucket, key) == 200] == ["user"]
 
 
 def test_a_change_needs_an_allow_and_reaches_only_own_service_accounts(site):

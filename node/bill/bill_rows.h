@@ -9,10 +9,6 @@
 #include "gateway/account.h"
 #include "meter.h"
 
-#define SETTING_BILL_REQUESTS ((enum setting_kind)160) /* id: account, day and page */
-#define SETTING_BILL_SAMPLES ((enum setting_kind)161)  /* likewise */
-#define SETTING_BILL_DAYS ((enum setting_kind)162)     /* id: day, or 0; bill_days.h */
-
 /* Days are counted from 1970, in UTC. */
 #define BILL_DAY_MS UINT64_C(86400000)
 enum { BILL_DAY_MAX = (1 << 20) - 1 };

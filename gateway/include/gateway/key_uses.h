@@ -8,7 +8,6 @@
 #include "gateway/gateway.h"
 #include "meta/settings.h"
 
-#define SETTING_KEY_USES ((enum setting_kind)163) /* id: part of a hash; feature level 15 */
 enum { KEY_USE_PRECISION_MS = 3600000 };
 
 /* --- one host's notes; from any thread --- */

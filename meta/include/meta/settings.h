@@ -57,6 +57,10 @@ enum setting_kind {
     SETTING_IMPORT_NOTICE = 140,      /* id: a hash, or 0; gateway/import_notices.h */
     SETTING_IDLE_UPLOADS = 145,       /* id 0; gateway/expiry.h */
     SETTING_PLANNED_STOPS = 150,      /* id 0; meta/planned_stops.h */
+    SETTING_BILL_REQUESTS = 160,      /* id: account, day and page; node/bill/bill_rows.h */
+    SETTING_BILL_SAMPLES = 161,       /* likewise */
+    SETTING_BILL_DAYS = 162,          /* id: day, or 0; node/bill/bill_days.h */
+    SETTING_KEY_USES = 163,           /* id: part of a hash; gateway/key_uses.h */
 };
 
 enum {

@@ -21,12 +21,12 @@ static enum err bucket_step(struct io *io, struct meta_client *client, enum comm
     return client_command(io, client, &command);
 }
 
-/* One attempt. `resumed_id` is 0 unless it continues the deletion of that bucket. Sets *has_marked
- * once lookups can complete the deletion. ERR_STALE: another attempt was faster. */
-static enum err bucket_delete_once(struct io *io, struct meta_client *client, struct slice name,
-                                   uint64_t resumed_id, bool *has_marked)
+/* One attempt. The id of `bucket` is 0 unless it continues the deletion of that one. Sets
+ * *has_marked once lookups can complete the deletion. ERR_STALE: another attempt was faster. */
+static enum err bucket_delete_once(struct io *io, struct meta_client *client,
+                                   struct command_bucket bucket, bool *has_marked)
 {
-    struct command mark = {.type = COMMAND_BUCKET_MARK, .bucket = {.name = name, .id = resumed_id}};
+    struct command mark = {.type = COMMAND_BUCKET_MARK, .bucket = bucket};
     struct result result;
     enum err err = client_propose(io, client, &mark, &result);
     if (err == OK) {
@@ -45,8 +45,8 @@ enum err client_resume_deletion(struct io *io, struct meta_client *client,
                                 const struct bucket_row *row)
 {
     assert(row->state == BUCKET_DELETING);
-    enum err err = bucket_delete_once(io, client, slice_of_text(row->bucket.name), row->bucket.id,
-                                      &(bool){false});
+    struct command_bucket bucket = {.name = slice_of_text(row->bucket.name), .id = row->bucket.id};
+    enum err err = bucket_delete_once(io, client, bucket, &(bool){false});
     return err == ERR_NOT_FOUND || err == ERR_NOT_EMPTY || err == ERR_STALE ? OK : err;
 }
 
@@ -129,13 +129,15 @@ enum err meta_bucket_finish_creations(struct io *io, struct meta_client *client)
     return page->truncated ? FAIL(ERR_BUSY, "more buckets are being created") : OK;
 }
 
-enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct slice name)
+enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct slice name,
+                            uint64_t id)
 {
     if (!text_is_valid(name, META_BUCKET_NAME_BYTES_MAX))
         return FAIL(ERR_NOT_FOUND, "invalid bucket name");
     bool has_marked = false;
     for (unsigned i = 0; i < BUCKET_ATTEMPTS; i++) {
-        enum err err = bucket_delete_once(io, client, name, 0, &has_marked);
+        enum err err = bucket_delete_once(
+            io, client, (struct command_bucket){.name = name, .wanted_id = id}, &has_marked);
         if (err == ERR_NOT_FOUND && has_marked)
             return OK; /* a lookup has completed this very deletion (I311) */
         if (err != ERR_STALE)

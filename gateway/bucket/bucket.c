@@ -75,7 +75,7 @@ enum err bucket_create(struct io *io, struct meta_client *meta, const struct new
     if (!bucket_is_hidden(out_bucket))
         return OK;
     /* The name of a hidden bucket follows from its id and time, which a client can guess. */
-    TRY(meta_bucket_delete(io, meta, bucket->name));
+    TRY(meta_bucket_delete(io, meta, bucket->name, out_bucket->id));
     return FAIL(ERR_BUSY, "the new bucket would pass for a removed one");
 }
 
@@ -145,5 +145,5 @@ enum err bucket_delete(struct io *io, struct meta_client *meta, const struct buc
                        char **out_cause)
 {
     TRY(bucket_check_deletion(io, meta, bucket, out_cause));
-    return meta_bucket_delete(io, meta, slice_of_text(bucket->name));
+    return meta_bucket_delete(io, meta, slice_of_text(bucket->name), bucket->id);
 }

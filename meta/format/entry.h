@@ -272,7 +272,11 @@ struct command_tick {
 };
 struct command_bucket {
     struct slice name, owner, region;
-    uint64_t id, attempt, group;
+    uint64_t id, attempt;
+    union {
+        uint64_t group;
+        uint64_t wanted_id; /* of a command that begins a deletion: unless 0, no other bucket */
+    };
     struct slice new_name; /* COMMAND_BUCKET_RENAME */
 };
 /* The `attempt` of a row that COMMAND_BUCKET_CREATE has written; COMMAND_BUCKET_TAKE leaves 0. */

@@ -93,6 +93,9 @@ enum err bucket_find_deletable(struct change *change, const struct command_bucke
     TRY(bucket_name_read(change, command->name, out_row));
     if (out_row->state == BUCKET_CREATING)
         return FAIL(ERR_NOT_FOUND, "bucket is being created");
+    if (command->wanted_id != 0 && command->wanted_id != out_row->bucket.id &&
+        change_has_feature(change, FEATURE_ACCOUNTS))
+        return FAIL(ERR_NOT_FOUND, "another bucket has the name");
     bool resumes = command->id != 0 && change_has_feature(change, FEATURE_INITIAL_SETTINGS);
     if (resumes && (out_row->bucket.id != command->id || out_row->state != BUCKET_DELETING))
         return FAIL(ERR_STALE, "the deletion has ended");

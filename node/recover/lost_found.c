@@ -295,7 +295,8 @@ static enum err discard(struct io *io, struct node *node, const struct bucket *b
         }
         more = page->truncated;
     }
-    return *locked > locked_before ? OK : meta_bucket_delete(io, meta, slice_of_text(bucket->name));
+    return *locked > locked_before ? OK
+                                   : meta_bucket_delete(io, meta, slice_of_text(bucket->name), 0);
 }
 
 /* A catalog merge can bring an earlier bucket back under another name. */

@@ -632,7 +632,7 @@ static enum err undo_copy(struct io *io, const struct rescue *rescue, const stru
     AUTO_STRING key = key_of(find, find->class_name);
     enum err err = delete_copy(io, rescue, key);
     if (err == OK)
-        err = meta_bucket_delete(io, rescue->meta, slice_of_text(rescue->bucket.name));
+        err = meta_bucket_delete(io, rescue->meta, slice_of_text(rescue->bucket.name), 0);
     return err == ERR_NOT_FOUND || err == ERR_NOT_EMPTY ? OK : err;
 }
 

@@ -207,7 +207,7 @@ static enum err delete_bucket(struct io *io, struct site_run *run, const struct 
     bool is_primary = site_uses_cuts(run) && !run->cuts.is_standby;
     if (snapshots->count > 0 && !(is_primary && snapshot_list_ends_with_bucket(snapshots)))
         return ERR_LOCKED;
-    TRY(meta_bucket_delete(io, run->meta, slice_of_text(bucket->name)));
+    TRY(meta_bucket_delete(io, run->meta, slice_of_text(bucket->name), 0));
     return meta_discarded_put(io, run->meta, bucket->id, (struct discarded_bucket){0});
 }
 

@@ -39,8 +39,9 @@ enum err meta_bucket_find(struct io *io, struct meta_client *client, struct slic
 enum err meta_bucket_list(struct io *io, struct meta_client *client, struct slice prefix,
                           struct slice after, uint32_t max, struct bucket_page **out_page);
 /* ERR_NOT_FOUND, ERR_NOT_EMPTY (objects or versions; open uploads are aborted with the bucket,
- * as S3 does). */
-enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct slice name);
+ * as S3 does). From level 15, an `id` other than 0 spares another bucket that has the name now. */
+enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct slice name,
+                            uint64_t id);
 
 /* Set what the bucket has of this kind: 1..META_BUCKET_CONFIG_BYTES_MAX bytes; empty takes it away,
  * as the end of the bucket does. ERR_NOT_FOUND: the bucket is gone. */

@@ -110,7 +110,7 @@ static enum err timed_delete(struct io *io, struct world *world, uint64_t *out_n
 {
     uint64_t start_ns = io_now_ns(io);
     limit(io);
-    enum err err = meta_bucket_delete(io, world->hosts[1].client, NAME);
+    enum err err = meta_bucket_delete(io, world->hosts[1].client, NAME, 0);
     *out_ns = io_now_ns(io) - start_ns;
     return err;
 }

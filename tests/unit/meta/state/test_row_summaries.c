@@ -84,7 +84,7 @@ static void a_selection_follows_changes(void **state)
     expect_buckets(tagged, "first ");
     expect_term(SELECT_WORD, "ann", "");
     expect_term(SELECT_WORD, "bob", "first ");
-    EXPECT_OK(meta_bucket_delete(NULL, the.client, TEXT("first")));
+    EXPECT_OK(meta_bucket_delete(NULL, the.client, TEXT("first"), 0));
     add_bucket("first", "\"ann\"");
     expect_buckets(tagged, "");
     expect_term(SELECT_WORD, "ann", "first ");

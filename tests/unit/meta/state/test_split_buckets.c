@@ -348,7 +348,7 @@ static void an_unavailable_range_affects_only_its_keys(void **state)
     EXPECT_OK(meta_bucket_config_put(NULL, the.client, other.id, BUCKET_CONFIG_VERSIONING,
                                      slice_of(&enabled, 1)));
     EXPECT_OK(meta_bucket_config_put(NULL, the.client, the.bucket.id, BUCKET_CONFIG_TAGS, NAME));
-    assert_int_equal(meta_bucket_delete(NULL, the.client, NAME), ERR_TIMEOUT);
+    assert_int_equal(meta_bucket_delete(NULL, the.client, NAME, 0), ERR_TIMEOUT);
     EXPECT_OK(meta_bucket_find(NULL, the.client, NAME, &other));
     EXPECT_OK(put("a", 1));
 
@@ -409,7 +409,7 @@ static void the_cluster_scope_reaches_every_range(void **state)
 
 static enum err delete_bucket(void)
 {
-    return meta_bucket_delete(NULL, the.client, NAME);
+    return meta_bucket_delete(NULL, the.client, NAME, 0);
 }
 
 static void check_deletion(enum err err)

@@ -64,7 +64,7 @@ static void a_late_writer_restores_no_older_rows(void **unused)
     AUTO_VALUE(world) world;
     world_init(&world);
     hold_two_buckets(&world);
-    assert_int_equal(meta_bucket_delete(NULL, world.client, SLICE_LITERAL("sealed")), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, SLICE_LITERAL("sealed"), 0), OK);
     assert_int_equal(state_end_batches(the_lane(), world.server->state), OK);
     assert_int_equal(state_write_sealed(the_lane(), world.server->state), OK);
     assert_false(is_readable(&world, "sealed"));

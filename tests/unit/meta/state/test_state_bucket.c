@@ -105,8 +105,27 @@ static void a_bucket_with_objects_comes_back_to_life(void **unused)
     assert_int_equal(put_inline(&world, bucket.id, "k"), OK);
     (void)step(&world, COMMAND_BUCKET_MARK, 0, 0); /* and its deleter died */
     assert_int_equal(find(&world), OK);
-    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME), ERR_NOT_EMPTY);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME, 0), ERR_NOT_EMPTY);
     assert_int_equal(put_inline(&world, bucket.id, "k2"), OK);
+    world_deinit(&world);
+}
+
+static void a_deletion_spares_the_next_bucket_of_the_name(void **unused)
+{
+    (void)unused;
+    struct world world;
+    world_init(&world);
+    struct bucket first, second;
+    assert_int_equal(meta_bucket_create(NULL, world.client, NAME, SLICE_LITERAL("one"),
+                                        SLICE_LITERAL(""), &first),
+                     OK);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME, first.id), OK);
+    assert_int_equal(meta_bucket_create(NULL, world.client, NAME, SLICE_LITERAL("other"),
+                                        SLICE_LITERAL(""), &second),
+                     OK);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME, first.id), ERR_NOT_FOUND);
+    assert_int_equal(find(&world), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME, second.id), OK);
     world_deinit(&world);
 }
 
@@ -164,10 +183,10 @@ static void a_late_open_does_not_revive_a_deleted_bucket(void **unused)
     assert_int_equal(meta_bucket_create(NULL, world.client, NAME, SLICE_LITERAL("o"),
                                         SLICE_LITERAL(""), &bucket),
                      OK);
-    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME, 0), OK);
     assert_int_equal(step(&world, COMMAND_BUCKET_OPEN, bucket.id, 0).err, ERR_NOT_FOUND);
     assert_int_equal(put_inline(&world, bucket.id, "k"), ERR_NOT_FOUND);
-    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME), ERR_NOT_FOUND);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME, 0), ERR_NOT_FOUND);
     world_deinit(&world);
 }
 
@@ -311,7 +330,7 @@ static void each_kind_of_configuration_stands_alone_and_ends_with_the_bucket(voi
         assert_int_equal(config_find(&world, world.bucket_id, BUCKET_CONFIG_CORS, NULL),
                          ERR_NOT_FOUND);
     }
-    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, NAME, 0), OK);
     assert_int_equal(config_find(&world, bucket.id, BUCKET_CONFIG_TAGS, NULL), ERR_NOT_FOUND);
     assert_int_equal(config_find(&world, bucket.id, BUCKET_CONFIG_CORS, NULL), ERR_NOT_FOUND);
     assert_int_equal(
@@ -344,6 +363,7 @@ int main(void)
         cmocka_unit_test(a_half_made_bucket_is_finished_by_the_next_create),
         cmocka_unit_test(a_half_done_deletion_is_finished_by_who_meets_it),
         cmocka_unit_test(a_bucket_with_objects_comes_back_to_life),
+        cmocka_unit_test(a_deletion_spares_the_next_bucket_of_the_name),
         cmocka_unit_test(a_late_close_is_refused_after_a_later_attempt),
         cmocka_unit_test(only_the_last_attempt_settles),
         cmocka_unit_test(a_late_open_does_not_revive_a_deleted_bucket),

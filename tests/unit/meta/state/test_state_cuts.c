@@ -167,7 +167,7 @@ static void held_rows_are_released_only_after_their_cut(void **state)
     expect_nothing_left();
     open_cut(CUT + 2);
     assert_true(item_of("key").is_deletion);
-    EXPECT_OK(meta_bucket_delete(NULL, the.client, NAME));
+    EXPECT_OK(meta_bucket_delete(NULL, the.client, NAME, 0));
     assert_false(survey(CUT + 2).is_broken); /* the bucket is hidden until the cut has sent it */
     assert_int_equal(survey(CUT + 2).sending_count, 1);
     assert_true(item_of("key").is_deletion);

@@ -390,7 +390,7 @@ static void events_outlive_their_bucket_and_keep_their_target(void **state)
     assert_int_equal(users->count, 1);
     assert_string_equal(users->buckets[0].name, "bucket");
 
-    assert_int_equal(meta_bucket_delete(NULL, world->client, SLICE_LITERAL("bucket")), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world->client, SLICE_LITERAL("bucket"), 0), OK);
     assert_int_equal(meta_event_target_remove(NULL, world->client, NAME), ERR_NOT_EMPTY);
     uint64_t discarded = 0;
     assert_int_equal(meta_event_target_purge(NULL, world->client, NAME, &discarded), OK);

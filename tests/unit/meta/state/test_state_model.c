@@ -507,7 +507,7 @@ static void do_bucket(struct model *model, uint32_t bucket)
     bool empty = true;
     for (uint32_t i = 0; i < KEYS; i++)
         empty = empty && !model->objects[bucket][i].exists;
-    err = meta_bucket_delete(NULL, model->world.client, bucket_name(bucket));
+    err = meta_bucket_delete(NULL, model->world.client, bucket_name(bucket), 0);
     assert_int_equal(err, empty ? OK : ERR_NOT_EMPTY);
     if (!empty)
         return;

@@ -62,7 +62,7 @@ static void only_the_present_token_passes_a_closed_fence(void **state)
     assert_int_equal(
         meta_bucket_config_put(NULL, world.client, bucket.id, BUCKET_CONFIG_POLICY, policy),
         ERR_FENCED);
-    assert_int_equal(meta_bucket_delete(NULL, world.client, SLICE_LITERAL("copy")), ERR_FENCED);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, SLICE_LITERAL("copy"), 0), ERR_FENCED);
     uint64_t before = version_of(&world);
     assert_int_equal(meta_bucket_config_put(NULL, worker, bucket.id, BUCKET_CONFIG_POLICY, policy),
                      OK);
@@ -89,7 +89,7 @@ static void a_standby_keeps_its_sign_outs_and_its_lost_and_found(void **state)
     assert_int_equal(meta_bucket_config_put(NULL, world.client, bucket.id, BUCKET_CONFIG_VERSIONING,
                                             SLICE_LITERAL("\1")),
                      OK);
-    assert_int_equal(meta_bucket_delete(NULL, world.client, SLICE_LITERAL("found")), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, SLICE_LITERAL("found"), 0), OK);
     world_deinit(&world);
 }
 

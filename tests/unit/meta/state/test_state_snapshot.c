@@ -456,10 +456,10 @@ static void a_lock_only_grows_and_keeps_the_snapshot_and_its_bucket(void **state
         assert_int_equal(
             meta_bucket_config_put(NULL, the.client, id, BUCKET_CONFIG_SNAPSHOTS, TEXT("")),
             ERR_INVALID);
-        assert_int_equal(meta_bucket_delete(NULL, the.client, NAME), ERR_NOT_EMPTY);
+        assert_int_equal(meta_bucket_delete(NULL, the.client, NAME, 0), ERR_NOT_EMPTY);
         the.cluster.wall_ms = until_ms;
         delete_snapshot(monday);
-        EXPECT_OK(meta_bucket_delete(NULL, the.client, NAME));
+        EXPECT_OK(meta_bucket_delete(NULL, the.client, NAME, 0));
         assert_int_equal(total_rows(TABLE_SNAPSHOTS), 0);
         close_world();
     }

@@ -195,7 +195,7 @@ static void deleting_a_bucket_frees_its_uploads(void **unused)
         struct block_ref ref = block_next(&world, 10);
         assert_int_equal(put_part(&world, create(&world), 1, &ref, &id), OK);
     }
-    assert_int_equal(meta_bucket_delete(NULL, world.client, SLICE_LITERAL("bucket")), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world.client, SLICE_LITERAL("bucket"), 0), OK);
     struct block_ref late = block_next(&world, 10);
     uint64_t id = 0;
     assert_int_equal(put_part(&world, 1, 1, &late, &id), ERR_NOT_FOUND);

@@ -307,7 +307,7 @@ static void buckets_come_and_go_during_the_count(void **state)
     assert_int_equal(meta_bucket_usage_count(NULL, world->client, &done), OK);
     assert_int_equal(usage_row_count(world), 2); /* the step ended within the first bucket */
 
-    assert_int_equal(meta_bucket_delete(NULL, world->client, SLICE_LITERAL("bucket")), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world->client, SLICE_LITERAL("bucket"), 0), OK);
     assert_int_equal(usage_row_count(world), 1);
     world->bucket_id = create_bucket(world, "bucket").id;
     assert_int_equal(set_quota(world, 10, 0), OK); /* a new bucket need not wait */
@@ -410,7 +410,7 @@ static void a_quota_survives_a_restart_but_not_its_bucket(void **state)
     assert_int_equal(report_of(world).quota.bytes, 5);
     assert_int_equal(report_of(world).quota.objects, 7);
 
-    assert_int_equal(meta_bucket_delete(NULL, world->client, SLICE_LITERAL("bucket")), OK);
+    assert_int_equal(meta_bucket_delete(NULL, world->client, SLICE_LITERAL("bucket"), 0), OK);
     assert_int_equal(set_quota(world, 5, 0), ERR_NOT_FOUND);
     world->bucket_id = create_bucket(world, "bucket").id;
     assert_int_equal(meta_bucket_find(NULL, world->client, SLICE_LITERAL("bucket"), &bucket), OK);

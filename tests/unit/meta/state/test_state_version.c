@@ -333,7 +333,7 @@ static void run_seed(uint64_t seed)
     look_up(model);
     expect_no_rows(model);
     expect_usage_matches_recount(&model->world);
-    assert_int_equal(meta_bucket_delete(NULL, model->world.client, SLICE_LITERAL("bucket")), OK);
+    assert_int_equal(meta_bucket_delete(NULL, model->world.client, SLICE_LITERAL("bucket"), 0), OK);
     world_deinit(&model->world);
     mem_free(model);
 }
@@ -356,7 +356,7 @@ static void a_bucket_with_markers_only_is_not_empty(void **state)
     world_init(&model->world);
     switch_versioning(model);
     delete_current(model, 0);
-    assert_int_equal(meta_bucket_delete(NULL, model->world.client, SLICE_LITERAL("bucket")),
+    assert_int_equal(meta_bucket_delete(NULL, model->world.client, SLICE_LITERAL("bucket"), 0),
                      ERR_NOT_EMPTY);
     world_deinit(&model->world);
     mem_free(model);

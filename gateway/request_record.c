@@ -3,7 +3,6 @@
 
 #include "caller.h"
 #include "gateway/permissions.h"
-#include "gateway/request_charge.h"
 #include "gateway/request_trail.h"
 #include "request_metrics.h"
 #include "storaged/impaired_hosts.h"
@@ -91,50 +90,48 @@ static void tell(struct io *io, struct context *context, const struct request_ou
     const struct s3_header *agent = s3_head_find(&exchange->head, "User-Agent");
     /* The key inside a bearer token is random, and nothing would tie it to a user. */
     bool shows_parent = context->protocol != NULL && context->long_term_key[0] != '\0';
-    struct charged_request charged = {
-        .charge = charge,
+    struct gateway_request told = {
+        .id = exchange->request_id,
+        .protocol = context->protocol,
+        .operation =
+            context->action != NULL ? context->action : s3_operation_name(outcome->operation),
+        .bucket = slice_of_text(context->bucket.name),
+        .source_key = bytes_slice(&context->source_key),
+        .source = exchange->peer,
+        .agent = agent == NULL ? slice_of(NULL, 0) : agent->value,
+        .access_key = shows_parent ? context->long_term_key : context->access_key,
+        .head = &exchange->head,
+        .user = user_of(context),
+        .is_authenticated = context->is_site || caller_is_known(context),
+        .parent_key = context->session.kind != SESSION_NONE ? context->long_term_key : NULL,
+        .session = context->session.name,
+        .subject = context->session.subject,
+        .changes = context->changes,
+        .change = bytes_slice(&context->change),
+        .bucket_exists = context->bucket.id != 0 ||
+                         (outcome->operation == S3_OP_CREATE_BUCKET && outcome->error == S3_OK),
         .owner = context->bucket.owner,
-        .request = {
-            .id = exchange->request_id,
-            .protocol = context->protocol,
-            .operation =
-                context->action != NULL ? context->action : s3_operation_name(outcome->operation),
-            .bucket = slice_of_text(context->bucket.name),
-            .source_key = bytes_slice(&context->source_key),
-            .source = exchange->peer,
-            .agent = agent == NULL ? slice_of(NULL, 0) : agent->value,
-            .access_key = shows_parent ? context->long_term_key : context->access_key,
-            .head = &exchange->head,
-            .user = user_of(context),
-            .is_authenticated = context->is_site || caller_is_known(context),
-            .parent_key = context->session.kind != SESSION_NONE ? context->long_term_key : NULL,
-            .session = context->session.name,
-            .subject = context->session.subject,
-            .changes = context->changes,
-            .change = bytes_slice(&context->change),
-            .bucket_exists = context->bucket.id != 0 ||
-                             (outcome->operation == S3_OP_CREATE_BUCKET && outcome->error == S3_OK),
-            .status = status,
-            .error = outcome->error == S3_OK ? NULL : s3_error_code(outcome->error),
-            .received_bytes = outcome->received_bytes,
-            .sent_bytes = outcome->sent_bytes,
-            .ns = outcome->ns,
-            .cause = explanation.cause,
-            .waited_for = explanation.waited_for,
-            .waited_ns = explanation.waited_ns,
-        }};
-    struct gateway_request *told = &charged.request;
+        .charge = charge,
+        .status = status,
+        .error = outcome->error == S3_OK ? NULL : s3_error_code(outcome->error),
+        .received_bytes = outcome->received_bytes,
+        .sent_bytes = outcome->sent_bytes,
+        .ns = outcome->ns,
+        .cause = explanation.cause,
+        .waited_for = explanation.waited_for,
+        .waited_ns = explanation.waited_ns,
+    };
     if (context->request != NULL && context->action == NULL) {
-        told->bucket = s3_request_bucket(context->request);
-        told->key = s3_request_key(context->request);
+        told.bucket = s3_request_bucket(context->request);
+        told.key = s3_request_key(context->request);
     }
     if (outcome->operation == S3_OP_DELETE_OBJECTS) { /* the prefix of a recursive deletion */
-        told->key = told->source_key;
-        told->source_key = slice_of(NULL, 0);
+        told.key = told.source_key;
+        told.source_key = slice_of(NULL, 0);
     }
     if (options->lists_changes)
-        add_logged_parts(context, told);
-    options->finished(io, options->finished_context, told);
+        add_logged_parts(context, &told);
+    options->finished(io, options->finished_context, &told);
     object_changes_truncate(&context->changes, 0); /* the exchange may have a record of its own */
     request_trail_free(TAKE(context->trail));
 }

@@ -70,9 +70,8 @@ void activity_record(struct io *io, void *context, const struct gateway_request 
     const char *user = request->is_authenticated ? request->user : REQUEST_USER_ANONYMOUS;
     struct load_source of_user = {.name = slice_of_text(user), .exists = true};
     of_user.team = account_prefix(of_user.name);
-    const struct charged_request *charged = charged_request_of(request);
-    struct slice team = team_of_owner(charged->owner);
-    struct load_source of_bucket = {request->bucket, request->bucket_exists, team, charged->charge};
+    struct slice team = team_of_owner(request->owner != NULL ? request->owner : "");
+    struct load_source of_bucket = {request->bucket, request->bucket_exists, team, request->charge};
     load_table_add(activity->loads[LOAD_OF_USERS], reactor, &of_user, &load);
     load_table_add(activity->loads[LOAD_OF_BUCKETS], reactor, &of_bucket, &load);
     if (team.bytes > 0)

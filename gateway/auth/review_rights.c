@@ -162,7 +162,7 @@ static struct s3_policy_question question_of(const struct survey *survey, enum a
 {
     const struct subject *subject = survey->subject;
     struct s3_policy_question question = decision_question(survey->values, ACTIONS[action]);
-    s3_survey(&question, bound);
+    question.survey = bound;
     question.owner = account_number_of_owner(survey->reviewed->bucket->owner);
     if (is_collective(subject)) {
         question.user = question.role =
@@ -279,7 +279,7 @@ static enum s3_error judge_action(struct survey *survey, enum action action, uns
     }
     if (is_possible && (*certain & ONLY(action)) != 0) {
         acl = slice_of(NULL, 0); /* the next object is private */
-        s3_survey(&question, S3_AT_WORST);
+        question.survey = S3_AT_WORST;
         TRY(decide(survey, &question, &is_sure));
     }
     if (!is_sure)

@@ -1,22 +1,12 @@
 /* See s3/policy_survey.h. */
 #include "policy_private.h"
 
-/* A survey has one of these as its synonym, by address. They match no action. */
-static const char MARKS[][sizeof S3_OPEN] = {[S3_AT_BEST] = S3_OPEN, [S3_AT_WORST] = S3_OPEN};
-
-void s3_survey(struct s3_policy_question *question, enum s3_bound bound)
-{
-    assert(!question->any_request);
-    assert(!question->any_key);
-    question->synonym = MARKS[bound];
-}
-
 enum policy_reach policy_reach(const struct s3_policy_question *question, bool denies)
 {
-    bool is_at_best = question->synonym == MARKS[S3_AT_BEST];
-    if (!is_at_best && question->synonym != MARKS[S3_AT_WORST])
+    if (question->survey == S3_NO_SURVEY)
         return POLICY_THIS_REQUEST;
-    return is_at_best != denies ? POLICY_SOME_REQUEST : POLICY_EVERY_REQUEST;
+    assert(!question->any_request && !question->any_key);
+    return (question->survey == S3_AT_BEST) != denies ? POLICY_SOME_REQUEST : POLICY_EVERY_REQUEST;
 }
 
 bool policy_value_is_open(struct slice key, const struct s3_policy_question *question,

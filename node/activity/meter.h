@@ -2,7 +2,7 @@
  * of loads feeds it (load_table.h). Unlike that, it forgets nothing until it is emptied. All
  * functions may be called from any thread. */
 #pragma once
-#include "gateway/request_charge.h"
+#include "gateway/gateway.h"
 
 /* The kinds of requests come first. The order is stored. */
 enum { METER_BYTES_IN = REQUEST_KINDS, METER_BYTES_OUT, METER_COUNTERS };

@@ -24,6 +24,14 @@ struct website_domains;
 #define REQUEST_USER_ANONYMOUS "(anonymous)"
 #define REQUEST_USER_LIFECYCLE "(lifecycle)"
 
+enum request_kind { REQUEST_READ, REQUEST_WRITE, REQUEST_LISTING, REQUEST_KINDS };
+
+/* What a request adds to the bill of its bucket (docs/reference/bill.md). */
+struct request_charge {
+    const struct bucket *bucket; /* NULL: the request is not charged */
+    enum request_kind kind;
+};
+
 /* A request that was answered, or whose client left, or one of several changes that it has made,
  * which then share its id. Lifecycle rules and administrators have such records too, without a
  * head, which only the request log gets. All borrowed. */
@@ -51,6 +59,8 @@ struct gateway_request {
     struct slice target;               /* likewise, without secrets */
     struct slice change;               /* of access through IAM, to be audited like such a target */
     bool bucket_exists;                /* false also if it was not looked up */
+    const char *owner;                 /* of the bucket; NULL or empty: unknown */
+    struct request_charge charge;
     unsigned status;
     const char *error; /* S3's code; NULL: answered as asked */
     uint64_t received_bytes, sent_bytes;

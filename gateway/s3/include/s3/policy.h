@@ -77,6 +77,8 @@ struct s3_policy_trace {
 /* Releases the statement. */
 void s3_policy_trace_deinit(struct s3_policy_trace *trace);
 
+enum s3_bound { S3_NO_SURVEY, S3_AT_BEST, S3_AT_WORST }; /* s3/policy_survey.h */
+
 /* What is asked. */
 struct s3_policy_question {
     const char *action;       /* "s3:GetObject" */
@@ -99,6 +101,7 @@ struct s3_policy_question {
     /* Asks whether some request could be allowed, whatever its parameters. With `any_key`,
      * whatever its object key too. */
     bool any_request, any_key;
+    enum s3_bound survey; /* it excludes those two */
     s3_policy_value_fn *value;
     s3_policy_value_fn *value_in_minio; /* replaces it in policies of that dialect; or NULL */
     /* Other spellings of what the request does, such as the canned ACL that its grants amount to;

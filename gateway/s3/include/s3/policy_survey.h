@@ -11,10 +11,6 @@
 /* As the user: whichever member the caller's account chooses. */
 #define S3_ANY_MEMBER "*"
 
-enum s3_bound { S3_AT_BEST, S3_AT_WORST };
-/* Make the question a survey. It can then have no synonym. */
-void s3_survey(struct s3_policy_question *question, enum s3_bound bound);
-
 /* Call `found` with the name of each user, role or access key among the principals. */
 void s3_policy_name_principals(const struct s3_policy *policy,
                                void (*found)(void *context, struct slice name), void *context);

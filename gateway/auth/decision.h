@@ -5,7 +5,8 @@
  * Allow in their session policy. Root can always read, change and delete the bucket policy.
  *
  * In a bucket of another account, a user needs an Allow both from its own policies and from the
- * bucket (I740). A team's ceiling limits its users like a session policy. */
+ * bucket (I740). A team's ceiling limits its users, and strangers in its buckets, like a session
+ * policy. */
 #pragma once
 #include "policy_values.h"
 

@@ -25,27 +25,32 @@ static void add_if_set(json_t *list, const char *kind, struct slice name, struct
         (void)json_array_append_new(list, describe(kind, name, limits)); /* only memory */
 }
 
-static enum err list_buckets(struct io *io, struct meta_client *meta, json_t *list)
+static enum err list_buckets(struct io *io, const struct admin_call *call, json_t *list)
 {
+    const struct account_id *account = admin_account(call);
     AUTO_VALUE(bucket_iterator)
-    buckets = {.client = meta,
+    buckets = {.client = call->meta,
                .looks_up = true,
                .selection = selection_of_kinds(BUCKET_CONFIG_BIT(BUCKET_CONFIG_LIMITS))};
-    while (bucket_iterator_next(io, &buckets))
-        add_if_set(list, "bucket", slice_of_text(buckets.bucket->name), buckets.bucket->limits);
+    while (bucket_iterator_next(io, &buckets)) {
+        if (!account_is_team(account) || account_owns(account, buckets.bucket))
+            add_if_set(list, "bucket", slice_of_text(buckets.bucket->name), buckets.bucket->limits);
+    }
     return buckets.err;
 }
 
-static enum err list_users(struct io *io, struct meta_client *meta, json_t *list)
+static enum err list_users(struct io *io, const struct admin_call *call, json_t *list)
 {
     AUTO_VALUE(bytes) terms = {.max = SELECTION_BYTES_MAX};
     selection_add(&terms, SELECT_WORD, SLICE_LITERAL("limits"));
     AUTO_VALUE(access_iterator)
-    users = {.client = meta, .kind = ACCESS_USER, .selection = selection_of(0, &terms)};
+    users = {.client = call->meta, .kind = ACCESS_USER, .selection = selection_of(0, &terms)};
     while (access_iterator_next(io, &users)) {
         json_auto_t *record =
             json_loadb((const char *)users.value.data, users.value.bytes, 0, NULL);
-        add_if_set(list, "user", users.name, permissions_limits_in(record));
+        if (admin_sees(call, users.name))
+            add_if_set(list, "user", account_local_name(admin_account(call), users.name),
+                       permissions_limits_in(record));
     }
     return users.err;
 }
@@ -53,9 +58,9 @@ static enum err list_users(struct io *io, struct meta_client *meta, json_t *list
 struct admin_result admin_list_limits(struct io *io, const struct admin_call *call)
 {
     json_auto_t *list = json_array();
-    enum err err = list_buckets(io, call->meta, list);
+    enum err err = list_buckets(io, call, list);
     if (err == OK)
-        err = list_users(io, call->meta, list);
+        err = list_users(io, call, list);
     return err == OK ? admin_ok(json_pack("{s:O}", "limits", list))
                      : admin_failure_of("list the rate limits", err);
 }

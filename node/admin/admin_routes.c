@@ -221,7 +221,8 @@ const struct admin_route ADMIN_ROUTES[] = {
     {PRIMARY_POST("/buckets/slashes", admin_serve_bucket_slashes), .needs = NEEDS(CONFIG_UPDATE),
      .timeout_s = 20, TAKES(BUCKET, {WORD("slashes", "strip", "keep", "mixed"), REQUIRED})},
 
-    {GET("/limits/all", admin_list_limits), .needs = NEEDS(GET_BUCKET_QUOTA) | NEEDS(LIST_USERS),
+    {GET("/limits/all", admin_list_limits), TEAMS,
+     .needs = NEEDS(GET_BUCKET_QUOTA) | NEEDS(LIST_USERS),
      .timeout_s = 20},
     {GET("/limits", admin_show_limits), TEAMS, .timeout_s = 10,
      TAKES({TEXT("bucket"), ALTERNATIVE, .needs = NEEDS(GET_BUCKET_QUOTA)},

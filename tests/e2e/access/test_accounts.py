@@ -4,7 +4,8 @@ import json
 
 import pytest
 from helpers.accounts import Team, allow, document, set_account
-from helpers.admin_api import admin
+from helpers.admin_api import admin, call_json
+from helpers.console_client import Console
 from helpers.errors import DENIED, error_of
 from helpers.policies import put_policy, statement
 
@@ -79,6 +80,17 @@ def test_a_team_cannot_lift_the_public_access_block(host):
     assert error_of(put_policy, shop.s3, "orders", statement("orders", "s3:GetObject")) == DENIED
     set_account(host, "shop", block_public=None)
     put_policy(shop.s3, "orders", statement("orders", "s3:GetObject"))
+
+
+def test_a_team_lists_only_its_own_rate_limits(host):
+    shop = Team(host, "shop")
+    for team in shop, Team(host, "lab"):
+        team.s3.create_bucket(Bucket=f"{team.name}-data")
+        for subject in f"bucket={team.name}-data", f"user={team.name}/admin":
+            call_json(host, "POST", f"/limits?{subject}&requests=500&bytes=none")
+    console = Console(host.admin_port).login(shop.admin.access_key, shop.admin.secret_key)
+    listed = console.ok("GET", "api/admin/limits/all")["limits"]
+    assert [row.get("bucket") or row["user"] for row in listed] == ["shop-data", "admin"]
 
 
 def test_the_ceiling_limits_the_administrator(host):

@@ -30,7 +30,9 @@ class Caller:
     token: str | None = None
 
     def client(self, service):
-        return client_of(service, self.host, self.access_key, self.secret_key, aws_session_token=self.token)
+        verify = self.host.ca and str(self.host.ca)
+        keys = self.access_key, self.secret_key
+        return client_of(service, self.host, *keys, aws_session_token=self.token, verify=verify)
 
     def assume(self, role_arn, **more):
         given = self.client("sts").assume_role(RoleArn=role_arn, RoleSessionName="test", **more)["Credentials"]

@@ -239,7 +239,10 @@ def test_only_a_blank_policy_gives_a_key_the_rights_of_its_user(site, policy, is
 
 @pytest.mark.parametrize(
     ("service", "operation", "words"),
-    [("iam", "list_users", "NotImplemented.*no IAM API.*mc admin"), ("sns", "list_topics", 'incorrect service "sns"')],
+    [
+        ("iam", "list_saml_providers", "NotImplemented.*ListSAMLProviders"),
+        ("sns", "list_topics", 'incorrect service "sns"'),
+    ],
 )
 def test_clients_of_other_aws_services_can_read_the_error(site, service, operation, words):
     keys = {"aws_access_key_id": site.root.access_key, "aws_secret_access_key": site.root.secret_key}

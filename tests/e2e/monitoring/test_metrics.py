@@ -6,6 +6,7 @@ import shutil
 import subprocess
 
 import pytest
+from helpers.accounts import Team
 from helpers.certificates import Authority
 from helpers.cluster import Cluster
 from helpers.receivers import targets
@@ -58,6 +59,10 @@ def test_the_page_has_what_is_served(cluster):
     assert eventually(lambda: cluster.hosts[0].admin("/classes?class=HOT&profile=1%2B1&drives=fast", "POST")[0] == 200)
     for name in ("shale_tier_size_bytes{", "shale_tier_tolerated_failures{"):
         assert eventually(lambda name=name: name in cluster.hosts[0].admin("/metrics")[1], 30)
+    shop = Team(cluster.hosts[0], "shop").s3
+    shop.create_bucket(Bucket="orders")
+    shop.head_bucket(Bucket="orders")
+    assert eventually(lambda: "shale_account_" in cluster.hosts[0].admin("/metrics/traffic")[1])
     text = cluster.hosts[0].admin("/metrics")[1] + cluster.hosts[0].admin("/metrics/buckets")[1]
     text += cluster.hosts[0].admin("/metrics/traffic")[1]
     assert served(text) == on_the_page()

@@ -595,7 +595,7 @@ static const struct row ROWS[] = {
              "`BATCH_SIZE` of the same suffix."},
     {AUDIT "KAFKA_ENABLE " AUDIT "KAFKA_ENABLE_*", add_target,
      .help = "Likewise to `" AUDIT "KAFKA_BROKERS`, with `CLIENT_TLS_CERT`, `CLIENT_TLS_KEY`, "
-                                   "`QUEUE_DIR`, `QUEUE_SIZE` and the settings of a "
+             "`QUEUE_DIR`, `QUEUE_SIZE` and the settings of a "
              "notification target."},
     {OPENID "CONFIG_URL " OPENID "CONFIG_URL_*", add_issuer,
      .help = "Adds the provider `openid`, or the one that the suffix names, with `" OPENID

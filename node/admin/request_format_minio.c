@@ -149,7 +149,8 @@ enum { NAME_BYTES_MAX = 128 };
 static bool is_plain_name(struct slice name)
 {
     for (size_t i = 0; i < name.bytes; i++) {
-        if (!isalnum(name.data[i]) && memchr("-_.", name.data[i], 3) == NULL)
+        uint8_t c = name.data[i];
+        if (!isalnum(c) && c != '-' && c != '_' && c != '.')
             return false;
     }
     return name.bytes > 0 && name.bytes <= NAME_BYTES_MAX;

@@ -52,6 +52,7 @@ MUTANTS = {
     "node/backup/store_directory.c commit#2": ("backup-name", ["sim_backup", "1", "12", "interrupted"]),
     "storaged/core/catalog.c write_content": ("catalog", ["test_catalog"]),
     "storaged/core/catalog.c write_file": ("catalog-name", ["test_catalog"]),
+    "gateway/events/spool_directory.c spool_directory_sync": ("audit-name", ["test_audit_spool"]),
     "kv/parity_file.c sync_directory": ("parity-name", ["test_kv_parity"]),
     "kv/rocks_open.c rocks_flush_db": ("rocks-flush", ["test_kv_rocks"]),
     "kv/rocks_open.c rocks_sync_parent": ("rocks-parent", ["test_kv_rocks"]),

@@ -90,7 +90,7 @@ def test_a_team_lists_only_its_own_rate_limits(host):
             call_json(host, "POST", f"/limits?{subject}&requests=500&bytes=none")
     console = Console(host.admin_port).login(shop.admin.access_key, shop.admin.secret_key)
     listed = console.ok("GET", "api/admin/limits/all")["limits"]
-    assert [row.get("bucket") or row["user"] for row in listed] == ["shop-data", "admin"]
+    assert [row["name"] for row in listed] == ["shop-data", "admin"]
 
 
 def test_the_ceiling_limits_the_administrator(host):

@@ -29,11 +29,11 @@ def test_what_is_not_implemented_is_named(server, bucket, method, query, headers
 
 
 def test_sts_names_its_limit_of_parameters(server):
-    form = "Action=AssumeRole" + "".join(f"&p{number}=1" for number in range(32))
+    form = "Action=AssumeRole" + "".join(f"&p{number}=1" for number in range(128))
     headers = {"content-type": "application/x-www-form-urlencoded"}
     signer = wire.Signer(ACCESS_KEY, SECRET_KEY, service="sts")
     response = wire.request(server, "POST", headers=headers, body=form.encode(), signer=signer)
-    assert response.text("Error/Message") == "The request has more than 32 parameters."
+    assert response.text("Error/Message") == "The request has more than 128 parameters."
 
 
 def test_a_malformed_policy_has_its_line_and_column(server, bucket, tmp_path):

@@ -34,6 +34,8 @@ shale_unit_test(frame_cache USES gateway storaged base PRIVATE gateway)
 shale_unit_test(transition_pool USES gateway runtime base PRIVATE gateway)
 target_link_options(test_transition_pool PRIVATE LINKER:--wrap=transition_run)
 shale_unit_test(notification USES gateway gateway_events base)
+shale_unit_test(audit_spool USES gateway gateway_events base)
+target_link_options(test_audit_spool PRIVATE LINKER:--wrap=renameat,--wrap=fsync)
 shale_unit_test(dispatch USES gateway base PRIVATE gateway)
 
 # Texts that clients hand back.

@@ -9,8 +9,10 @@ static struct result step(struct world *world, enum command_type type, uint64_t 
                           uint64_t attempt)
 {
     struct meta_group *server = world->server;
-    struct command command = {.type = type,
-                              .bucket = {.name = NAME, .id = id, .attempt = attempt, .group = 1}};
+    struct command command = {
+        .type = type,
+        .bucket = {
+            .name = NAME, .id = id, .attempt = attempt, .group = type == COMMAND_BUCKET_TAKE}};
     server->sequence++;
     struct entry_header header = {.wall_ms = server->wall_ms,
                                   .session = server->session,

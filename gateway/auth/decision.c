@@ -12,6 +12,7 @@
 #include "meta/retained.h"
 #include "policy_claims.h"
 #include "public_access.h"
+#include "s3/json_fields.h"
 #include "s3/policy_admin.h"
 #include "s3/policy_operation.h"
 
@@ -172,6 +173,10 @@ static enum s3_error ask_owners_ceiling(const struct s3_policy_question *questio
     struct account_id team = account_of_owner(values->bucket->owner);
     const struct account_record *account = NULL;
     TRY(account_record_find(values->io, context, &team, &account));
+    /* A policy that names many ranges of addresses does not count as public, but can be. */
+    if (!caller_is_known(context) && flag_of(account->settings, "block_public") &&
+        *verdict == S3_VERDICT_ALLOW)
+        *verdict = S3_VERDICT_NONE;
     if (account->ceiling == NULL)
         return S3_OK;
     AUTO(s3_policy) ceiling = s3_policy_ref(account->ceiling);

@@ -14,6 +14,7 @@
 #include "s3/json_footprint.h"
 #include "s3/minio_policy.h"
 #include "s3/policy_admin.h"
+#include "s3/policy_ceiling.h"
 #include "s3/policy_dialect.h"
 #include "s3/uri.h"
 
@@ -526,16 +527,11 @@ enum s3_verdict permissions_judge_state(const struct permissions *permissions,
     return verdict;
 }
 
-/* "*" allows no admin action, but a ceiling that has it is meant to leave those to the team. */
 enum s3_verdict permissions_judge_ceiling(const struct permissions *permissions,
                                           const struct s3_policy_question *question)
 {
-    if (permissions->ceiling == NULL)
-        return S3_VERDICT_ALLOW;
-    enum s3_verdict verdict = s3_policy_judge(permissions->ceiling, question);
-    return verdict == S3_VERDICT_NONE && s3_admin_action_is_for_teams(question->action)
-               ? S3_VERDICT_ALLOW
-               : verdict;
+    return permissions->ceiling != NULL ? s3_ceiling_judge(permissions->ceiling, question)
+                                        : S3_VERDICT_ALLOW;
 }
 
 enum s3_verdict permissions_judge(const struct permissions *permissions,

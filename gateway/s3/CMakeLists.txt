@@ -11,6 +11,7 @@ shale_library(s3
             policy_key.c policy_match.c policy_operation.c policy_parse.c policy_prefixes.c
             policy_dialect.c policy_kms.c policy_service.c json_footprint.c
             policy_futile.c policy_survey.c
+            policy_ceiling.c
             minio_action.c minio_condition.c minio_policy.c minio_resource.c statement.c
             policy_principal.c policy_resource.c post_policy.c post_request.c range.c request.c
             route.c session.c signer.c sigv4.c sse.c tagging.c uri.c web_claims.c web_token.c

@@ -99,6 +99,15 @@ static bool can_name_caller(struct slice text)
            (slice_find(resource, '/') < resource.bytes && !has_resource_type(text, "group/"));
 }
 
+/* With several accounts, a Deny of `shop/ann` or of a mistyped number would silently miss. */
+static bool has_valid_account(struct slice text)
+{
+    if (arn_resource(text).data != NULL)
+        return is_number(s3_arn_account(text));
+    return slice_find(text, '/') == text.bytes || slice_find(text, ':') < text.bytes ||
+           slice_starts_with(text, SLICE_LITERAL(STATEMENT_REMOVED_PREFIX));
+}
+
 static enum s3_error check_list(struct policy_parser *parser, json_t *list, bool is_local)
 {
     static const char problem[] = "Invalid principal in policy";
@@ -116,7 +125,8 @@ static enum s3_error check_list(struct policy_parser *parser, json_t *list, bool
                          : principal_name(text).bytes > 0 && slice_find(text, '*') == text.bytes;
         if (!valid)
             return policy_reject(parser, problem, text);
-        if (is_local && !can_name_caller(text))
+        if (is_local &&
+            (!can_name_caller(text) || (parser->policy->knows_iam && !has_valid_account(text))))
             policy_note_ineffective(parser, problem, text);
         parser->policy->needs_iam |= is_local && s3_is_team_number(number_in(text));
     }

@@ -289,6 +289,16 @@ static enum err read_first_page(struct io *io, const struct admin_call *call,
     return meta_class_names(io, call->meta, &request->classes);
 }
 
+/* One that has been removed still has a bill. */
+static bool is_unknown_account(struct io *io, const struct admin_call *call,
+                               const struct bill_request *request)
+{
+    const char *name = request->report.scope.account;
+    return name != NULL && request->report.count == 0 && strcmp(name, DEFAULT_ACCOUNT_NAME) != 0 &&
+           account_find(io, call->meta, slice_of_text(name), &(struct account_id){0}) ==
+               ERR_NOT_FOUND;
+}
+
 struct admin_result admin_show_bill(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(bill_request) request = {.report.today = bill_day_of(io_wall_ms(io))};
@@ -307,6 +317,8 @@ struct admin_result admin_show_bill(struct io *io, const struct admin_call *call
         scope->number = caller->number;
     }
     enum err err = read_first_page(io, call, &request);
+    if (err == OK && is_unknown_account(io, call, &request))
+        return admin_failure(404, ACTION, "the account '%s' does not exist", scope->account);
     if (err == OK && is_csv)
         err = write_csv(io, call->meta, &request, &csv);
     if (err == ERR_LIMIT)

@@ -5,9 +5,10 @@ import json
 import pytest
 from helpers.accounts import Team, allow, document, set_account
 from helpers.admin_api import admin, call_json
-from helpers.console_client import Console
+from helpers.console_client import Console, send
 from helpers.errors import DENIED, error_of
 from helpers.policies import put_policy, statement
+from helpers.wire import eventually
 
 MIB = 1 << 20
 
@@ -80,6 +81,45 @@ def test_a_team_cannot_lift_the_public_access_block(host):
     assert error_of(put_policy, shop.s3, "orders", statement("orders", "s3:GetObject")) == DENIED
     set_account(host, "shop", block_public=None)
     put_policy(shop.s3, "orders", statement("orders", "s3:GetObject"))
+
+
+def test_the_operators_block_also_covers_ranges_of_addresses(host):
+    shop = Team(host, "shop", block_public=True)
+    shop.s3.create_bucket(Bucket="orders")
+    shop.s3.put_object(Bucket="orders", Key="k", Body=b"x")
+    everywhere = {"IpAddress": {"aws:SourceIp": [f"{first}.0.0.0/8" for first in range(256)]}}
+    put_policy(shop.s3, "orders", statement("orders", "s3:GetObject", Condition=everywhere))
+    assert send(host.port, "GET", "/orders/k").status == 403
+    set_account(host, "shop", block_public=None)
+    assert eventually(lambda: send(host.port, "GET", "/orders/k").status == 200)
+
+
+@pytest.mark.parametrize("principal", ["arn:aws:iam::lab:root", "lab/admin", "arn:aws:iam::74253000000:user/admin"])
+def test_a_principal_without_a_valid_account_is_refused(host, principal):
+    shop = Team(host, "shop")
+    shop.s3.create_bucket(Bucket="orders")
+    denial = statement("orders", "s3:GetObject", effect="Deny", Principal={"AWS": principal})
+    assert error_of(put_policy, shop.s3, "orders", denial) == (400, "MalformedPolicy")
+
+
+def test_the_admin_api_is_no_way_around_a_ceiling_on_iam(host):
+    shop = Team(host, "shop")
+    console = Console(host.admin_port).login(shop.admin.access_key, shop.admin.secret_key)
+    for statements, status in [
+        ([allow("*"), allow("iam:CreateUser", Effect="Deny")], 403),
+        ([allow("*"), allow("s3:DeleteObject", Effect="Deny")], 200),
+        ([allow("*"), allow("*", shop.arn("user/admin"), Effect="Deny")], 403),
+        ([allow(["s3:*", "iam:*"]), allow("*", "arn:aws:s3:::orders", Effect="Deny")], 200),
+        ([allow("s3:*")], 403),
+    ]:
+        set_account(host, "shop", ceiling=json.loads(document(*statements)))
+        for target in "user?name=new", "key?user=admin":
+            assert console.call("POST", f"api/admin/access/{target}").status == status, statements
+        assert console.call("GET", "api/admin/access").status == 200
+
+
+def test_the_bill_of_a_mistyped_account_is_an_error(host):
+    assert "the account 'shpo' does not exist" in admin(host, "bill", "shpo", status=1)
 
 
 def test_a_team_lists_only_its_own_rate_limits(host):

@@ -173,9 +173,10 @@ static enum s3_error ask_owners_ceiling(const struct s3_policy_question *questio
     struct account_id team = account_of_owner(values->bucket->owner);
     const struct account_record *account = NULL;
     TRY(account_record_find(values->io, context, &team, &account));
+    /* A review asks for the members of another account in the context of an anonymous client. */
+    bool is_anonymous = !caller_is_known(context) && question->user.bytes == 0;
     /* A policy that names many ranges of addresses does not count as public, but can be. */
-    if (!caller_is_known(context) && flag_of(account->settings, "block_public") &&
-        *verdict == S3_VERDICT_ALLOW)
+    if (is_anonymous && flag_of(account->settings, "block_public") && *verdict == S3_VERDICT_ALLOW)
         *verdict = S3_VERDICT_NONE;
     if (account->ceiling == NULL)
         return S3_OK;

@@ -2,6 +2,7 @@
 #include "former_access.h"
 
 #include "access_cache.h"
+#include "base/mem.h"
 #include "key_lineage.h"
 #include "s3/json_fields.h"
 
@@ -16,11 +17,81 @@ static bool has_next(const struct access_view *view)
     return view->next.generation != 0;
 }
 
+/* --- the memo; an empty value is absent, and kind 0 has root's key --- */
+
+static const struct cache_kind MEMO = {.release = mem_free};
+
+struct memo_entry {
+    size_t bytes;
+    uint8_t data[];
+};
+
+static char *memo_key(unsigned kind, struct slice name)
+{
+    return mem_format("%u %.*s", kind, SLICE_PRINT(name));
+}
+
+static void remember(struct access_view *view, unsigned kind, struct slice name, struct slice value)
+{
+    if (view->memo == NULL)
+        return;
+    AUTO_STRING key = memo_key(kind, name);
+    struct memo_entry *entry = mem_alloc(sizeof *entry + value.bytes);
+    entry->bytes = value.bytes;
+    if (value.bytes > 0)
+        memcpy(entry->data, value.data, value.bytes);
+    cache_put(view->memo, &MEMO, slice_of_text(key), entry, sizeof *entry + value.bytes);
+}
+
+static bool recall(struct access_view *view, unsigned kind, struct slice name, struct bytes *out)
+{
+    if (view->memo == NULL)
+        return false;
+    AUTO_STRING key = memo_key(kind, name);
+    const struct memo_entry *entry = cache_find(view->memo, &MEMO, slice_of_text(key));
+    if (entry == NULL)
+        return false;
+    bytes_clear(out);
+    bytes_append(out, slice_of(entry->data, entry->bytes));
+    return true;
+}
+
+void access_view_remember(struct access_view *view, enum access_kind kind, struct slice name,
+                          struct slice value)
+{
+    remember(view, kind, name, value);
+}
+
+enum err access_view_root_key(struct access_view *view, struct bytes *out_key)
+{
+    struct identity root;
+    if (recall(view, 0, SLICE_LITERAL(""), out_key))
+        return OK;
+    TRY(meta_identity_root(view->io, view->meta, &root));
+    bytes_append_text(out_key, root.access_key);
+    explicit_bzero(&root, sizeof root);
+    remember(view, 0, SLICE_LITERAL(""), bytes_slice(out_key));
+    return OK;
+}
+
+static enum err find_present(struct access_view *view, enum access_kind kind, struct slice name,
+                             struct bytes *out_value)
+{
+    if (recall(view, kind, name, out_value))
+        return out_value->bytes > 0 ? OK : ERR_NOT_FOUND;
+    enum err err = meta_access_find(view->io, view->meta, kind, name, out_value);
+    if (err == OK || err == ERR_NOT_FOUND)
+        remember(view, kind, name, err == OK ? bytes_slice(out_value) : slice_of(NULL, 0));
+    return err;
+}
+
+/* --- states --- */
+
 enum err access_view_find(struct access_view *view, enum access_kind kind, struct slice name,
                           struct bytes *out_value)
 {
     AUTO_VALUE(access_history) history = {0};
-    enum err present = meta_access_find(view->io, view->meta, kind, name, out_value);
+    enum err present = find_present(view, kind, name, out_value);
     TRY(present == ERR_NOT_FOUND ? OK : present);
     TRY(meta_history_find(view->io, view->meta, kind, name, view->horizon, &history));
     for (const struct former_value *one = history.of; one < history.of + history.count; one++) {
@@ -40,8 +111,8 @@ bool access_view_advance(struct access_view *view)
 {
     if (!has_next(view))
         return false;
-    *view =
-        (struct access_view){view->io, view->meta, view->horizon, view->policies, .at = view->next};
+    *view = (struct access_view){view->io,       view->meta,       view->horizon,
+                                 view->policies, .at = view->next, .memo = view->memo};
     return true;
 }
 

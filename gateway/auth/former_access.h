@@ -21,6 +21,7 @@ struct access_view {
     struct access_moment at;
     struct access_moment next; /* the first later change of a record that was read, or zeros */
     bool is_unknown;           /* one of them is, and has counted as absent */
+    struct cache *memo;        /* the records that have been read, to read none twice; or NULL */
 };
 #define ACCESS_NOW(io, meta) ((struct access_view){io, meta, .horizon = HORIZON_NONE})
 struct context;
@@ -30,7 +31,12 @@ struct access_view access_view_since(struct io *io, const struct context *contex
 /* Like meta_access_find. */
 enum err access_view_find(struct access_view *view, enum access_kind kind, struct slice name,
                           struct bytes *out_value);
-/* The same for what `account` calls `name`. */
+/* Put a record from a listing into the memo. */
+void access_view_remember(struct access_view *view, enum access_kind kind, struct slice name,
+                          struct slice value);
+/* Append root's access key. */
+enum err access_view_root_key(struct access_view *view, struct bytes *out_key);
+/* Like access_view_find, for what `account` calls `name`. */
 enum err access_view_find_in(struct access_view *view, const struct account_id *account,
                              enum access_kind kind, struct slice name, struct bytes *out_value);
 /* Like account_find. `out_record` may be NULL. */

@@ -386,10 +386,9 @@ static enum err add_account(struct access_view *view, struct slice user,
 
 static enum err load(struct access_view *view, const json_t *user, struct permissions *permissions)
 {
-    struct identity root;
-    TRY(meta_identity_root(view->io, view->meta, &root));
-    memcpy(permissions->root_key, root.access_key, sizeof permissions->root_key);
-    explicit_bzero(&root, sizeof root);
+    AUTO_VALUE(bytes) root_key = {.max = sizeof permissions->root_key - 1};
+    TRY(access_view_root_key(view, &root_key));
+    copy_word(permissions->root_key, sizeof permissions->root_key, bytes_slice(&root_key));
     TRY(add_policies(view, user, NULL, permissions));
     return add_groups(view, user, permissions);
 }

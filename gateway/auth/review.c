@@ -17,9 +17,11 @@
 
 enum {
     PAGE_ROWS_MAX = 1000,
+    PAGE_BUCKETS_MAX = 64, /* that are examined; each is read with its policy */
     PAGE_SECONDS_MAX = 5,
     ITEMS_PER_TURN = 16, /* before other requests of the reactor run */
     PROFILES_BYTES_MAX = 8 << 20,
+    MEMO_BYTES_MAX = 16 << 20,
 };
 /* A cursor is one of these, followed by the last name that was examined. */
 #define AFTER_GROUP "group:"
@@ -33,7 +35,7 @@ struct page {
     struct meta_client *meta;
     struct principal *anonymous;
     uint64_t ends_ns;
-    uint32_t examined_count;
+    uint32_t examined_count, examined_max; /* 0: only rows and time end the page */
     json_t *rows, *next;
 };
 
@@ -74,7 +76,8 @@ static enum s3_error page_take_turn(struct page *page)
 /* After an item was examined. It sets `next` if that has to be the last one. */
 static enum s3_error page_advance(struct page *page, const char *prefix, struct slice name)
 {
-    if (json_array_size(page->rows) >= PAGE_ROWS_MAX || io_now_ns(page->io) >= page->ends_ns) {
+    if (json_array_size(page->rows) >= PAGE_ROWS_MAX ||
+        page->examined_count + 1 == page->examined_max || io_now_ns(page->io) >= page->ends_ns) {
         page->next = json_sprintf("%s%.*s", prefix, SLICE_PRINT(name));
         if (page->next == NULL)
             return S3_FAIL(S3_INTERNAL_ERROR, "a stored name is not UTF-8");
@@ -95,12 +98,14 @@ struct review {
     struct account_id account; /* of the bucket */
     json_t *keys;              /* by user: the access keys that the policy names */
     struct cache *profiles;
+    struct access_view view; /* with a memo */
 };
 
 static void review_deinit(struct review *review)
 {
     json_decref(review->keys);
     cache_free(review->profiles);
+    cache_free(review->view.memo);
 }
 
 static void add_grant(struct review *review, const char *kind, const char *name,
@@ -285,9 +290,7 @@ static char *profile_name(json_t *record, bool is_external)
 static enum s3_error load_permissions(const struct review *review, const char *user, uint64_t id,
                                       struct permissions **out_permissions)
 {
-    enum err err = permissions_load(
-        access_view_since(review->page->io, review->reviewed->context, HORIZON_NONE),
-        slice_of_text(user), id, out_permissions);
+    enum err err = permissions_load(review->view, slice_of_text(user), id, out_permissions);
     return s3_error_from(err == ERR_NOT_FOUND || err == ERR_LIMIT ? OK : err, "permissions");
 }
 
@@ -320,18 +323,6 @@ static enum s3_error load_profile(const struct review *review, struct subject su
     return S3_OK;
 }
 
-/* The permissions were read later than the listing. A change since must not pass for that of all
- * users with the same profile. */
-static enum s3_error is_unchanged(const struct review *review, const struct access_iterator *listed,
-                                  bool *out_is)
-{
-    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    enum err err =
-        meta_access_find(review->page->io, review->page->meta, ACCESS_USER, listed->name, &value);
-    *out_is = err == OK && slice_equal(bytes_slice(&value), listed->value);
-    return s3_error_from(err == ERR_NOT_FOUND ? OK : err, "user");
-}
-
 static enum s3_error add_user(struct review *review, const struct account_iterator *users)
 {
     const struct access_iterator *listed = &users->records;
@@ -356,15 +347,14 @@ static enum s3_error add_user(struct review *review, const struct account_iterat
         add_member(review, kind, listed->name, &known->rights);
         return S3_OK;
     }
+    /* Or a change since the listing would pass for that of all users with the same profile. */
+    access_view_remember(&review->view, ACCESS_USER, listed->name, listed->value);
     AUTO(profile) own = mem_new(struct profile);
     subject.permissions = known != NULL && !is_external ? known->permissions : NULL;
     TRY(subject.permissions != NULL ? rights_add(review->reviewed, &subject, &own->rights)
                                     : load_profile(review, subject, record, own));
     add_member(review, kind, listed->name, &own->rights);
-    bool is_shared = false;
-    if (!is_named && known == NULL)
-        TRY(is_unchanged(review, listed, &is_shared));
-    if (is_shared) {
+    if (!is_named && known == NULL) {
         size_t bytes =
             sizeof *own + permissions_bytes(own->permissions) + json_footprint(own->rights.through);
         cache_put(review->profiles, &PROFILE, slice_of_text(key), TAKE(own), bytes);
@@ -406,6 +396,17 @@ static enum s3_error add_records(struct review *review, enum access_kind kind, s
     return s3_error_from(all.records.err, "users and groups");
 }
 
+/* Users then need no lookups of their own, as far as the memo has room. */
+static enum s3_error read_ahead(struct review *review, enum access_kind kind)
+{
+    AUTO_VALUE(account_iterator) all = ACCOUNT_RECORDS(review->page->meta, &review->account, kind);
+    for (size_t bytes = 0;
+         bytes < MEMO_BYTES_MAX / 3 && account_iterator_next(review->page->io, &all);
+         bytes += all.records.value.bytes)
+        access_view_remember(&review->view, kind, all.records.name, all.records.value);
+    return s3_error_from(all.records.err, "groups and policies");
+}
+
 static enum s3_error add_grants(struct review *review, struct slice after)
 {
     struct slice name = slice_skip(after, slice_find(after, ':') + 1);
@@ -417,6 +418,8 @@ static enum s3_error add_grants(struct review *review, struct slice after)
     if (has_groups && !account_is_team(&review->account)) /* identities join no team */
         TRY(add_records(review, ACCESS_GROUP, name));
     TRY(find_named_keys(review));
+    TRY(read_ahead(review, ACCESS_GROUP));
+    TRY(read_ahead(review, ACCESS_POLICY));
     return add_records(review, ACCESS_USER, has_groups ? SLICE_LITERAL("") : name);
 }
 
@@ -453,8 +456,13 @@ enum s3_error review_bucket(struct io *io, const struct review_request *request,
     TRY(s3_error_from(err, "bucket lookup"));
     TRY(reviewed_bucket_init(io, &page.anonymous->context, &lookup, false, &reviewed));
     AUTO_VALUE(review)
-    review = {&page, &reviewed, account_of_owner(lookup.bucket.owner), json_object(),
-              cache_new(PROFILES_BYTES_MAX)};
+    review = {&page,
+              &reviewed,
+              account_of_owner(lookup.bucket.owner),
+              json_object(),
+              cache_new(PROFILES_BYTES_MAX),
+              access_view_since(io, reviewed.context, HORIZON_NONE)};
+    review.view.memo = cache_new(MEMO_BYTES_MAX);
     TRY(add_grants(&review, request->after));
     *out_page = json_pack("{s:s, s:s, s:O, s:O?}", "bucket", lookup.bucket.name, "account",
                           name_of_account(&review.account), "grants", page.rows, "next", page.next);
@@ -485,6 +493,7 @@ enum s3_error review_public(struct io *io, const struct review_request *request,
     if (request->after.bytes > 0 && !s3_bucket_name_valid(request->after))
         return S3_FAIL(S3_INVALID_ARGUMENT, "cursor of a review");
     TRY(page_init(io, request, &page));
+    page.examined_max = PAGE_BUCKETS_MAX;
     AUTO_VALUE(bucket_iterator)
     buckets = {.client = page.meta,
                .after = request->after,

@@ -9,7 +9,7 @@
 enum err bill_sample_bucket(struct io *io, struct meta_client *meta, const struct bucket *bucket,
                             uint32_t day, bill_visit_fn *visit, void *context);
 
-enum { BILL_LIVE_BUCKETS_MAX = 1000, BILL_LIVE_VERSIONS_MAX = 100000 };
+enum { BILL_LIVE_BUCKETS_MAX = ACCOUNT_BUCKETS_DEFAULT, BILL_LIVE_VERSIONS_MAX = 100000 };
 /* The same without pauses for the buckets of the scope, on its last day. ERR_LIMIT: they exceed the
  * limits above. After an error, `visit` has not been called. */
 enum err bill_sample_now(struct io *io, struct meta_client *meta, const struct bill_scope *scope,

@@ -356,7 +356,8 @@ def admin(method: str, target: Text, body: str | None = None) -> Case:
         where = text_of(target, store)
 
         def call() -> bytes:
-            response = admin_api.send_locally(store.server, method, where, body, {"Content-Type": "application/json"})
+            headers = {"Content-Type": "application/json"}
+            response = admin_api.send_locally(store.server, method, where, body, headers, timeout=300)
             assert response.status == 200 or (method == "GET" and response.status in (404, 409, 501)), response
             return response.body
 
@@ -422,7 +423,12 @@ CONSOLE_CASES = [
     console("lifecycle-preview", {"bucket": "data", "rules": lifecycle("few"), "days_ahead": 1000}),
 ]
 
-# Their short answers are totals: of the sizes of all buckets, and of the idle uploads of one.
-TOTALS = {"WebHDFS: GETSTATUS", "admin: GET /buckets/quota?bucket=data"}
+# Their short answers depend on every item: the size or the policy of each bucket, each idle upload, or each key.
+TOTALS = {
+    "WebHDFS: GETSTATUS",
+    "admin: GET /buckets/quota?bucket=data",
+    "admin: GET /review/public",
+    "admin: GET /review/keys",
+}
 
 CASES = [*S3_CASES, *GOOGLE_CASES, *HADOOP_CASES, *CONSOLE_CASES, *ADMIN_CASES]

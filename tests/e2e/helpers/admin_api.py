@@ -32,8 +32,8 @@ def ask(node, method, path, port=None, **headers):
     return answer.status, text
 
 
-def send_locally(host, method, target, body=None, headers=None):
-    with contextlib.closing(AdminConnection(host)) as connection:
+def send_locally(host, method, target, body=None, headers=None, timeout=60):
+    with contextlib.closing(AdminConnection(host, timeout)) as connection:
         connection.request(method, target, body, headers or {})
         response = connection.getresponse()
         return Response(response.status, response.headers, response.read())

@@ -12,7 +12,7 @@ import re
 import sys
 from typing import NamedTuple
 
-CLASSES = ("feature", "deliberate", "documentation", "error", "extension", "setup")
+CLASSES = ("feature", "deliberate", "documentation", "error", "extension")
 # Parts of a cause that differ from run to run, or that only make it longer.
 NOISE = re.compile(
     r"RequestID: \w*, |HostID: [^,]*, |operation error S3: |https response error |api error "

@@ -12,7 +12,13 @@
 
 #include <inttypes.h>
 
-enum { STORE_MS = 15 * 60000, RETRY_MS = 60000, CLOSE_MS = 60000, CALL_ROUNDS_MAX = 3 };
+enum {
+    STORE_MS = 15 * 60000,
+    STORE_BEFORE_SLEEP_MS = 20000, /* a late write would keep the drives awake */
+    RETRY_MS = 60000,
+    CLOSE_MS = 60000,
+    CALL_ROUNDS_MAX = 3,
+};
 #define STOP_NS (5 * IO_NS_PER_S)
 #define CALLED_NS (30 * IO_NS_PER_S)
 
@@ -21,7 +27,8 @@ struct metering {
     struct fiber_group calls; /* of other hosts */
     struct bill_batch batch;  /* not empty after a failure */
     uint64_t stored_ns;       /* when all usage last was */
-    uint32_t closed_before;   /* the day before this one needs no closing */
+    uint64_t interval_ns;
+    uint32_t closed_before; /* the day before this one needs no closing */
     bool has_begun, has_failed, is_stopped;
 };
 
@@ -145,13 +152,13 @@ static enum err store_step(struct io *io, struct task *task)
 {
     struct node *node = task->owner;
     struct metering *metering = node->metering;
+    uint64_t due_ns = task->next_ns = metering->stored_ns + metering->interval_ns;
     if (task->steps == 1) /* a start writes nothing */
         return task_idle(task);
-    uint64_t due_ns = metering->stored_ns + STORE_MS * IO_NS_PER_MS;
     enum err err = store(io, node, io_now_ns(io) >= due_ns || meter_is_filling(node));
     metering->has_failed = err != OK;
     task->next_ns = metering->has_failed ? io_now_ns(io) + RETRY_MS * IO_NS_PER_MS
-                                         : metering->stored_ns + STORE_MS * IO_NS_PER_MS;
+                                         : metering->stored_ns + metering->interval_ns;
     return err == ERR_NO_SPACE ? task_idle(task) : err;
 }
 
@@ -194,11 +201,13 @@ static const struct task_type CLOSE_TASK =
 
 /* --- starting and stopping --- */
 
-enum err metering_start(struct io *io, struct node *node)
+enum err metering_start(struct io *io, struct node *node, bool lets_drives_sleep)
 {
     struct metering *metering = node->metering = mem_new(struct metering);
     metering->batch.kind = SETTING_BILL_REQUESTS;
     metering->stored_ns = io_now_ns(io);
+    metering->interval_ns =
+        (uint64_t)(lets_drives_sleep ? STORE_BEFORE_SLEEP_MS : STORE_MS) * IO_NS_PER_MS;
     fiber_group_init(&metering->calls);
     fiber_mutex_init(&metering->mutex);
     host_calls_handle(node, HOST_CALL_STORE_USAGE, (struct host_handler){handle_store, node});

@@ -485,7 +485,7 @@ static enum err services_start(struct io *io, const struct node_options *options
            sizeof gateway.cluster_id);
     node->gateway = gateway_new(io, &gateway);
     TRY(activity_start(io, node));
-    TRY(metering_start(io, node));
+    TRY(metering_start(io, node, options->lets_drives_sleep));
     readiness_end_start(io, node->readiness, node->storage, metadata->group);
     if (!node->reads_only)
         TRY(start_backups(io, node));

@@ -16,7 +16,7 @@ enum err metering_store_everywhere(struct io *io, struct node *node);
 /* --- for the node --- */
 
 /* Once the node has its gateway. */
-enum err metering_start(struct io *io, struct node *node);
+enum err metering_start(struct io *io, struct node *node, bool lets_drives_sleep);
 /* Wakes the task that stores, if something should not wait. Does not wait itself. */
 void metering_tick(struct io *io, struct node *node);
 /* After the last request, and while the metadata still runs. */

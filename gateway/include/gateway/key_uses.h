@@ -12,12 +12,16 @@ enum { KEY_USE_PRECISION_MS = 3600000 };
 
 /* --- one host's notes; from any thread --- */
 
+/* Empty notes, for key_notes_free. */
 struct key_notes *key_notes_new(void);
+/* Drops the uses that have not been stored. */
 void key_notes_free(struct key_notes *notes);
+/* Those to which the gateway adds; it owns them. */
 struct key_notes *gateway_key_notes(const struct gateway *gateway);
 
 /* `id` is that of struct identity. */
 void key_notes_add(struct key_notes *notes, const char *access_key, uint64_t id, uint64_t now_ms);
+/* Whether no use waits for key_notes_store. */
 bool key_notes_are_stored(struct key_notes *notes);
 /* What it cannot store remains for the next call. Needs FEATURE_ACCOUNTS. */
 enum err key_notes_store(struct io *io, struct meta_client *meta, struct key_notes *notes);
@@ -37,6 +41,7 @@ struct key_uses {
     struct key_use *of; /* by hash */
     uint32_t count, capacity;
 };
+/* Also after a failed load. */
 void key_uses_deinit(struct key_uses *uses);
 
 /* Those of all keys, in at most five reads. */
